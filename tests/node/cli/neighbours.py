@@ -124,7 +124,7 @@ def finds(one: Neighbour, capsys: Capture, thing: str) -> None:
     """Wait until a listing search for `thing` has at least one result on this node."""
     if partner := getattr(one, "partner", None):
         # The search is fuzzy, so an older listing could match before the intended one has arrived.
-        with suppress(LocalError):  # the partner's node is off
+        with suppress(LocalError):  # the other node is stopped
             wait_for_chain(partner, one)
     until(lambda: one.says(capsys, "find", *thing.split())["lots"])
 
@@ -147,7 +147,7 @@ def at_terminal(one: Neighbour, line: str, answer: str) -> str:
     while True:
         try:
             part = os.read(ours, 4096)
-        except OSError:  # the other end is closed
+        except OSError:  # the command has exited and closed the terminal
             break
         if not part:
             break

@@ -138,7 +138,7 @@ def check_all(folder: Path, sentences: Iterable[str]) -> Counter[str]:
     """Assert on two new nodes that each sentence does what `dev read` reports. Count outcomes."""
     with joined(folder, "Anna", "Bo") as (anna, bo), redirect_stdout(io.StringIO()):
         anna_key = json.loads(typed(anna, "id", "--json")[1])["author"]
-        assert bo.code("follow", anna_key) == 0  # lifts the quota for strangers
+        assert bo.code("follow", anna_key) == 0  # an author who is not followed has a storage quota
         for name in ("guitar", "drill", "muffins", "toaster", "pram", "lamp", "tent"):
             assert bo.code("offer", "--title", name, "--price", "20EUR") == 0
         until(lambda: "tent" in typed(anna, "book")[1])

@@ -57,7 +57,7 @@ def test_erase_removes_a_listings_text_from_disk_and_a_damaged_ledger_is_repaire
         assert mended["mended"]
         assert Path(mended["kept"]).read_bytes() == damaged
 
-        # A node that cannot read its database repairs it automatically, and appends nothing.
+        # A node repairs an unreadable database automatically, without appending any entry.
         database.write_bytes(b"\x00" * 8192)
         assert anna.up()[0] == 0
         status = anna.says(capsys, "status")

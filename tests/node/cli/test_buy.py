@@ -83,7 +83,8 @@ def test_the_suggested_buy_command_orders_one_kilo_of_goods_priced_per_kilo(
     finds(bo, capsys, "walnuts")
     hint = told(bo, capsys, "listing show walnuts").partition("to request it")[2].splitlines()[0]
     words = shlex.split(hint)[1:]
-    assert bo.code(*words) == Exit.USAGE  # it needs a prompt
+    # Refused without --yes, because there is no terminal to confirm on.
+    assert bo.code(*words) == Exit.USAGE
     (leg,) = bo.says(capsys, *words, "--yes")["legs"]
     assert (leg["amount"], leg["total_minor"]) == (1000, 650)
 
@@ -165,7 +166,7 @@ def test_buying_several_items_from_one_seller_creates_a_single_request(
     assert sum("sister" in line for line in history if line.strip()[:1].isdigit()) == 1
 
 
-def test_items_priced_for_the_set_get_the_whole_set_as_their_minimum_order(
+def test_a_price_for_the_whole_set_makes_the_whole_set_the_minimum_order(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, _ = pair
@@ -183,7 +184,7 @@ def test_items_priced_for_the_set_get_the_whole_set_as_their_minimum_order(
     assert (lot["minimum"], lot["total_minor"]) == (4, 3000)
 
 
-def test_sell_prints_that_items_priced_for_the_set_are_only_sold_together(pair: Pair) -> None:
+def test_sell_says_that_items_with_one_price_for_the_set_are_only_sold_together(pair: Pair) -> None:
     words = ("sell", "4 tyres, 120 euro for the set", "--yes", "--home", str(pair[0].path))
     assert "4 pc for 120.00 EUR, only as one lot" in run_passby(*words).stdout
 

@@ -40,7 +40,8 @@ def test_status_reports_a_full_disk_and_failed_writes_exit_with_the_documented_c
     small.mkdir()
     said.mkdir()
     done = subprocess.run(
-        ["unshare", "-rm", "sh", "-c", SCRIPT, "sh", str(small), str(said)],  # noqa: S607  # the PATH's
+        # `unshare` is looked up on PATH.
+        ["unshare", "-rm", "sh", "-c", SCRIPT, "sh", str(small), str(said)],  # noqa: S607
         env=os.environ | {"PYTHONPATH": os.pathsep.join(sys.path), "PYTHON": sys.executable},
         capture_output=True,
         text=True,

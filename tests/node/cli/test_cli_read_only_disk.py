@@ -21,10 +21,11 @@ pytestmark = pytest.mark.e2e
 STILL = 'mount --bind "$0" "$0" && mount -o remount,ro,bind "$0" && ! touch "$0/x" && "$@"'
 
 
-def on_still_disk(folder: Path, *command: str) -> subprocess.CompletedProcess[str]:
+def run_on_read_only_disk(folder: Path, *command: str) -> subprocess.CompletedProcess[str]:
     """Run a command with `folder` mounted read-only."""
     return subprocess.run(
-        ["unshare", "-rm", "sh", "-c", STILL, str(folder), *command],  # noqa: S607  # the PATH's
+        # `unshare` is looked up on PATH.
+        ["unshare", "-rm", "sh", "-c", STILL, str(folder), *command],  # noqa: S607
         env=os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)},
         capture_output=True,
         text=True,
@@ -33,7 +34,7 @@ def on_still_disk(folder: Path, *command: str) -> subprocess.CompletedProcess[st
 
 
 def can_have_still_disks(folder: Path) -> bool:
-    return bool(shutil.which("unshare")) and on_still_disk(folder, "true").returncode == 0
+    return bool(shutil.which("unshare")) and run_on_read_only_disk(folder, "true").returncode == 0
 
 
 @pytest.mark.parametrize("closed", [True, False])
@@ -55,10 +56,10 @@ def test_audit_and_backup_work_on_a_read_only_disk(tmp_path: Path, *, closed: bo
     store.close()
     passby = [sys.executable, "-m", "passby.node.cli"]
     home = ["--home", str(still / "home")]
-    audit = on_still_disk(still, *passby, "audit", *home)
+    audit = run_on_read_only_disk(still, *passby, "audit", *home)
     assert audit.returncode == 0, audit.stderr
     assert audit.stdout.startswith("1 entry in 1 chain")
-    backup = on_still_disk(still, *passby, "backup", str(tmp_path / "backup"), *home)
+    backup = run_on_read_only_disk(still, *passby, "backup", str(tmp_path / "backup"), *home)
     assert backup.returncode == 0, backup.stderr
     assert (tmp_path / "backup").exists()
 
@@ -67,13 +68,13 @@ def test_audit_and_backup_work_on_a_read_only_disk(tmp_path: Path, *, closed: bo
     # The entry is only in the write-ahead log, which SQLite cannot read in place without its index.
     # A command must either read a copy of the log or fail, but never ignore it.
     (still / "home" / "passby.db-shm").unlink()
-    audit = on_still_disk(still, *passby, "audit", *home)
+    audit = run_on_read_only_disk(still, *passby, "audit", *home)
     assert audit.returncode == 0, audit.stderr
     assert audit.stdout.startswith("1 entry in 1 chain")
-    backup = on_still_disk(still, *passby, "backup", str(tmp_path / "incomplete"), *home)
+    backup = run_on_read_only_disk(still, *passby, "backup", str(tmp_path / "incomplete"), *home)
     assert backup.returncode == 74
     assert "newest entries" in backup.stderr
     assert not (tmp_path / "incomplete").exists()
 
     (still / "home" / "passby.db-wal").unlink()
-    assert "1 entry" not in on_still_disk(still, *passby, "audit", *home).stdout
+    assert "1 entry" not in run_on_read_only_disk(still, *passby, "audit", *home).stdout

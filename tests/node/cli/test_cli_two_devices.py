@@ -61,7 +61,7 @@ def test_the_phone_sells_the_laptops_offer_and_queues_the_handover_if_the_laptop
     laptop, phone, ben = three
     lot = laptop.says(capsys, *MACHINE)["id"][:8]
     until(lambda: lot in phone.shows(capsys, "book"))
-    # She cannot buy her own offer.
+    # The user cannot buy, on the phone, the offer that she listed on the laptop.
     wish = ["request", "Sewing machine", "--category", "tools/sewing", "--price", "30EUR"]
     assert lot not in phone.shows(capsys, *wish)
     assert "your own" in phone.refuses(capsys, 4, "propose", lot)

@@ -28,20 +28,20 @@ pytestmark = pytest.mark.e2e
 
 
 @pytest.fixture(scope="module")
-def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
+def running_nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
     with awake(tmp_path_factory.mktemp("s"), "Anna", "Bo") as both:
         yield both
 
 
 @pytest.fixture(scope="module")
-def neighbours(street: Pair) -> Pair:
+def neighbours(running_nodes: Pair) -> Pair:
     """Connect the two nodes with an invite link."""
-    join(*street)
-    return street
+    join(*running_nodes)
+    return running_nodes
 
 
-def test_status_and_id_describe_the_running_node(street: Pair, capsys: Capture) -> None:
-    anna, _ = street
+def test_status_and_id_describe_the_running_node(running_nodes: Pair, capsys: Capture) -> None:
+    anna, _ = running_nodes
     status = anna.says(capsys, "status")
     me = anna.says(capsys, "id")
     assert status["name"] == me["name"] == "Anna"
@@ -53,9 +53,9 @@ def test_status_and_id_describe_the_running_node(street: Pair, capsys: Capture) 
 
 
 def test_a_second_daemon_on_one_data_directory_reports_the_pid_of_the_first(
-    street: Pair, capsys: Capture
+    running_nodes: Pair, capsys: Capture
 ) -> None:
-    anna, _ = street
+    anna, _ = running_nodes
     pid = Home.open(anna.path).daemon_pid()
     assert f"process {pid}" in anna.refuses(capsys, 1, "up")
     assert f"process {pid}" in anna.refuses(capsys, 1, "up", "--detach")
@@ -73,9 +73,10 @@ def test_a_wrong_address_for_a_connected_peer_is_not_saved(
     assert address in Home.open(bo.path).config().bootstrap
 
 
-def test_neighbours_vouch_for_each_other_by_joining_and_with_the_vouch_command(
+def test_joining_creates_a_vouch_and_the_vouch_command_removes_and_restores_it(
     neighbours: Pair, capsys: Capture
 ) -> None:
+    """A vouch is a user's statement of trust in another user."""
     anna, bo = neighbours
     until(lambda: "Bo " in anna.shows(capsys, "vouch", "--list"))
     assert anna.shows(capsys, "vouch", "Bo", "--off") == "You no longer trust Bo.\n"
@@ -87,9 +88,9 @@ def test_neighbours_vouch_for_each_other_by_joining_and_with_the_vouch_command(
 
 
 def test_blocked_peers_and_subnets_are_listed_and_can_be_unblocked(
-    street: Pair, capsys: Capture
+    running_nodes: Pair, capsys: Capture
 ) -> None:
-    anna, bo = street
+    anna, bo = running_nodes
     assert anna.shows(capsys, "block").startswith(
         "You haven't blocked anyone. To block someone: passby neighbour block "
     )
@@ -111,9 +112,9 @@ def test_blocked_peers_and_subnets_are_listed_and_can_be_unblocked(
 
 
 def test_an_invite_is_printed_as_a_qr_code_and_saved_as_an_image(
-    street: Pair, capsys: Capture, tmp_path: Path
+    running_nodes: Pair, capsys: Capture, tmp_path: Path
 ) -> None:
-    anna, _ = street
+    anna, _ = running_nodes
     drawn = anna.shows(capsys, "invite", "--qr")
     assert drawn.startswith("passby://join/")
     assert "\u2588" in drawn or "\u2584" in drawn
@@ -124,7 +125,7 @@ def test_an_invite_is_printed_as_a_qr_code_and_saved_as_an_image(
     anna.refuses(capsys, 1, "invite", "--save", str(tmp_path / "none" / "i.svg"))
 
 
-def test_an_author_is_followed_by_name_key_or_listing_while_the_node_runs(
+def test_follow_accepts_an_authors_name_key_or_listing_id_and_unfollow_reverses_it(
     neighbours: Pair, capsys: Capture
 ) -> None:
     anna, bo = neighbours
@@ -158,7 +159,9 @@ def test_an_author_is_followed_by_name_key_or_listing_while_the_node_runs(
     assert "awaited" in bo.shows(capsys, "follow")
 
 
-def test_neighbours_who_joined_see_each_other(neighbours: Pair, capsys: Capture) -> None:
+def test_peers_command_lists_the_other_node_after_joining(
+    neighbours: Pair, capsys: Capture
+) -> None:
     for one in neighbours:
         peers = until(lambda one=one: one.says(capsys, "peers")["peers"])
         assert len(peers) == 1
@@ -232,7 +235,7 @@ def test_a_trade_runs_from_offer_to_receipt(neighbours: Pair, capsys: Capture) -
         assert "Clean" in one.shows(capsys, "audit", "--lot", lot["id"][:8])
 
 
-def test_status_reports_an_alert_that_has_matching_offers(
+def test_status_counts_the_saved_searches_that_have_matching_offers(
     neighbours: Pair, capsys: Capture
 ) -> None:
     anna, bo = neighbours
@@ -261,9 +264,9 @@ def test_a_request_larger_than_any_one_offer_suggests_combining_offers(
 
 
 def test_a_proposal_with_a_wrong_unit_or_for_an_own_or_unknown_listing_is_refused(
-    street: Pair, capsys: Capture
+    running_nodes: Pair, capsys: Capture
 ) -> None:
-    anna, _ = street
+    anna, _ = running_nodes
     nuts = ["give", "Wheel nuts", "--category", "car/wheels", "--amount", "6 pieces"]
     lot = anna.says(capsys, *nuts)["id"][:8]
     assert "measured in" in anna.refuses(capsys, 2, "propose", lot, "--amount", "1 l")
@@ -289,9 +292,9 @@ def test_a_proposal_with_a_wrong_unit_or_for_an_own_or_unknown_listing_is_refuse
     ],
 )
 def test_a_malformed_or_unknown_id_is_refused(
-    street: Pair, capsys: Capture, code: int, words: str
+    running_nodes: Pair, capsys: Capture, code: int, words: str
 ) -> None:
-    assert street[0].refuses(capsys, code, *words.split())
+    assert running_nodes[0].refuses(capsys, code, *words.split())
 
 
 def test_ledger_log_filters_entries_by_author_name(neighbours: Pair, capsys: Capture) -> None:
@@ -303,9 +306,9 @@ def test_ledger_log_filters_entries_by_author_name(neighbours: Pair, capsys: Cap
 
 
 def test_the_ledger_can_be_inspected_and_exported(
-    street: Pair, capsys: Capture, tmp_path: Path
+    running_nodes: Pair, capsys: Capture, tmp_path: Path
 ) -> None:
-    anna, _ = street
+    anna, _ = running_nodes
     anna.says(capsys, "give", "Garden chairs", "--category", "home")
     entries = anna.says(capsys, "ledger", "log")
     assert entries[0]["payload"]["name"] == "Garden chairs"
@@ -326,9 +329,9 @@ def test_the_ledger_can_be_inspected_and_exported(
 
 
 def test_a_csv_import_publishes_valid_rows_and_reports_invalid_ones(
-    street: Pair, capsys: Capture, tmp_path: Path
+    running_nodes: Pair, capsys: Capture, tmp_path: Path
 ) -> None:
-    anna, _ = street
+    anna, _ = running_nodes
     table = tmp_path / "lots.csv"
     rows = [f"Thing {number},4006381333931,{number + 1} ml" for number in range(1200)]
     rows[6] = "Wrong unit,4006381333931,5 furlongs"
@@ -343,9 +346,9 @@ def test_a_csv_import_publishes_valid_rows_and_reports_invalid_ones(
 
 
 def test_reimporting_a_file_with_relative_dates_creates_no_new_listings(
-    street: Pair, capsys: Capture, tmp_path: Path
+    running_nodes: Pair, capsys: Capture, tmp_path: Path
 ) -> None:
-    anna, _ = street
+    anna, _ = running_nodes
     table = tmp_path / "weeks.csv"
     table.write_text("name,price,best_before\nMalt,1EUR,5 weeks\nHops,1EUR,3 days\n")
     a_day_ago = time.time() - 86_400
@@ -360,9 +363,9 @@ def test_reimporting_a_file_with_relative_dates_creates_no_new_listings(
 
 
 def test_a_relative_date_in_an_import_option_counts_from_now_not_from_the_files_date(
-    street: Pair, capsys: Capture, tmp_path: Path
+    running_nodes: Pair, capsys: Capture, tmp_path: Path
 ) -> None:
-    anna, _ = street
+    anna, _ = running_nodes
     table = tmp_path / "old.csv"
     table.write_text("name,price\nYeast,1EUR\n")
     three_days_ago = time.time() - 3 * 86_400
@@ -380,8 +383,8 @@ def test_doctor_includes_the_daemons_checks(neighbours: Pair, capsys: Capture) -
     assert {"home", "keys", "database", "daemon", "own chain", "peers"} <= names
 
 
-def test_doctor_can_accept_the_system_clock(street: Pair, capsys: Capture) -> None:
-    anna, _ = street
+def test_doctor_can_accept_the_system_clock(running_nodes: Pair, capsys: Capture) -> None:
+    anna, _ = running_nodes
     assert "will sign with this computer's time" in anna.shows(capsys, "doctor", "--accept-clock")
     assert anna.code("doctor", "--accept-clock", "--mend") == 2
 
@@ -453,7 +456,7 @@ def test_a_request_to_an_offline_seller_shows_the_response_deadline(
 ) -> None:
     anna, bo = (Neighbour(tmp_path / name, name, "52.375,4.884") for name in ("Anna", "Bo"))
 
-    def hears(*words: str) -> str:
+    def propose_stderr(*words: str) -> str:
         capsys.readouterr()
         assert run(["propose", lot, *words, "--home", str(bo.path)]) == 0
         return capsys.readouterr().err
@@ -466,13 +469,13 @@ def test_a_request_to_an_offline_seller_shows_the_response_deadline(
         lot = anna.says(capsys, *jars)["id"][:8]
         until(lambda: lot in bo.shows(capsys, "book"))
         until(lambda: any(peer["author"] for peer in bo.says(capsys, "peers")["peers"]))
-        assert hears("--amount", "1 piece") == _trade_visibility.notice("private") + "\n"
+        assert propose_stderr("--amount", "1 piece") == _trade_visibility.notice("private") + "\n"
         anna.down()
         until(lambda: not bo.says(capsys, "peers")["peers"])
-        told = hears("--amount", "1 piece")
+        told = propose_stderr("--amount", "1 piece")
         assert "Anna can respond until" in told
         assert (
-            hears("--amount", "1 piece", "--wait", "3 hours")
+            propose_stderr("--amount", "1 piece", "--wait", "3 hours")
             == _trade_visibility.notice("private") + "\n"
         )
     finally:

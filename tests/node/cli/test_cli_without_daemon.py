@@ -85,7 +85,7 @@ def test_an_environment_variable_selects_the_data_directory(
     assert f"passby up --home {tmp_path / 'mine'}\n" in capsys.readouterr().out
 
 
-def test_a_hint_uses_the_invoked_program_path_and_data_directory(
+def test_a_suggested_command_includes_the_invoked_program_path_and_the_home_option(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("sys.argv", [".venv/bin/passby", "start"])
@@ -333,7 +333,7 @@ def test_a_bug_shows_one_line_and_no_traceback(
         run(["status", "--home", str(home)])
 
 
-def test_an_import_without_a_daemon_exits_with_not_running(
+def test_import_exits_with_code_3_if_the_daemon_is_not_running(
     home: Path, capsys: Capture, tmp_path: Path
 ) -> None:
     table = tmp_path / "lots.csv"
@@ -390,7 +390,7 @@ def test_a_closed_output_pipe_prints_no_error(home: Path) -> None:
 
 
 @pytest.mark.e2e
-def test_ctrl_c_ends_quietly_with_130(home: Path) -> None:
+def test_ctrl_c_exits_with_code_130_and_prints_no_error(home: Path) -> None:
     with socket.socket(socket.AF_UNIX) as mute:
         mute.bind(str(Home.open(home).socket_path))
         mute.listen()

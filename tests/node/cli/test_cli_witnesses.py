@@ -13,7 +13,7 @@ pytestmark = pytest.mark.e2e
 
 
 @pytest.fixture
-def street(tmp_path: Path) -> Iterator[list[Neighbour]]:
+def three_nodes(tmp_path: Path) -> Iterator[list[Neighbour]]:
     names = {"Anna": "52.375,4.884", "Bo": "52.377,4.884", "Carl Groß": "52.376,4.884"}
     homes = [Neighbour(tmp_path / name[0], name, place) for name, place in names.items()]
     try:
@@ -29,9 +29,9 @@ def line_of(home: Neighbour, capsys: Capture) -> str:
 
 
 def test_a_witness_policy_file_can_be_shown_and_validated_without_a_daemon(
-    street: list[Neighbour], capsys: Capture
+    three_nodes: list[Neighbour], capsys: Capture
 ) -> None:
-    _, bo, carl = street
+    _, bo, carl = three_nodes
     line = line_of(carl, capsys)
     assert line.split()[:2] == ["witness", "carl-groß"]
     assert line == line_of(carl, capsys) == carl.shows(capsys, "witness", "key").strip()
@@ -60,12 +60,12 @@ def test_a_witness_policy_file_can_be_shown_and_validated_without_a_daemon(
 
 
 def test_trade_check_passes_only_once_the_buyers_required_witness_has_cosigned(
-    street: list[Neighbour], capsys: Capture
+    three_nodes: list[Neighbour], capsys: Capture
 ) -> None:
-    anna, bo, carl = street
+    anna, bo, carl = three_nodes
     line = line_of(carl, capsys)
     (bo.path / "policy.txt").write_text(f"{line}\nquorum carl-groß\n", encoding="utf-8")
-    for home in street:
+    for home in three_nodes:
         code, _, said = home.up()
         assert code == 0, said
     for home in (anna, carl):

@@ -205,7 +205,9 @@ def test_replying_no_to_a_question_does_not_decline_a_bid(pair: Pair, capsys: Ca
     assert "20.00" not in told(anna, capsys, "quotes")
 
 
-def test_asking_for_other_goods_does_not_accept_an_open_quote(pair: Pair, capsys: Capture) -> None:
+def test_ordering_a_different_item_does_not_accept_the_sellers_open_price_quote(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "sell wardrobe for 30 euro")
     told(anna, capsys, "sell 6 jars of honey for 4 euro each")

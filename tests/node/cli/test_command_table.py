@@ -125,7 +125,7 @@ HINTED = sorted(
 
 
 @pytest.mark.parametrize("hinted", HINTED)
-def test_every_command_that_a_text_names_exists_with_its_options(hinted: str) -> None:
+def test_commands_suggested_in_messages_exist_and_have_the_suggested_options(hinted: str) -> None:
     words = shlex.split(hinted)
     command = command_at(words[:1])
     for length in (2, 3):
@@ -138,10 +138,12 @@ def test_every_command_that_a_text_names_exists_with_its_options(hinted: str) ->
 
 @pytest.mark.parametrize("meant", sorted(set(MEANT.values()) - {"--help"}))
 def test_every_command_suggested_for_an_unknown_command_name_exists(meant: str) -> None:
-    test_every_command_that_a_text_names_exists_with_its_options(meant)
+    test_commands_suggested_in_messages_exist_and_have_the_suggested_options(meant)
 
 
-def test_a_hint_gets_the_home_option_unless_it_is_for_another_device(tmp_path: Path) -> None:
+def test_suggested_commands_get_the_home_option_unless_they_are_for_another_device(
+    tmp_path: Path,
+) -> None:
     session = Session(tmp_path, as_json=False)
     told = session.addressed("`passby search` here, `passby device backup` there.")
     assert told == f"`passby search --home {tmp_path}` here, `passby device backup` there."

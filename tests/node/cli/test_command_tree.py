@@ -90,7 +90,7 @@ def test_an_alias_reports_an_unknown_option_exactly_like_its_documented_command(
         ('say bo "two  spaces"', 'message send bo "two  spaces"'),
         ("garage drop 7b1c", "item garage remove 7b1c"),
         ("device add KEY", "device add KEY"),
-        ("thing bike", "thing bike"),  # `item bike` would be a sentence
+        ("thing bike", "thing bike"),  # kept, because `item bike` would be parsed as free text
     ],
 )
 def test_hints_replace_command_aliases_with_the_documented_names(line: str, expected: str) -> None:

@@ -19,7 +19,9 @@ def _hint(output: str, label: str) -> list[str]:
     return words[: words.index("--home")]
 
 
-def test_both_sides_counter_until_the_buyer_accepts(pair: Pair, capsys: Capture) -> None:
+def test_buyer_and_seller_exchange_counter_offers_until_the_buyer_accepts(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     assert "Nobody has sent you a price" in refused(anna, capsys, "counter 5")[0]
     told(anna, capsys, "offer turntable 60 euro")

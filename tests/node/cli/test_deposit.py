@@ -26,7 +26,9 @@ def test_the_deposit_is_found_in_the_description(text: str, deposit: str) -> Non
 
 
 @pytest.mark.e2e
-def test_the_agreed_deposit_is_shown_at_every_step(pair: Pair, capsys: Capture) -> None:
+def test_a_loans_deposit_is_shown_from_the_request_to_the_return(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "lend tile cutter free, 20 euro deposit")
     finds(bo, capsys, "tile cutter")

@@ -89,7 +89,9 @@ def test_offers_are_paused_while_the_user_is_away(pair: Pair, capsys: Capture) -
     told(anna, capsys, "delete ladder")
 
 
-def test_a_new_name_and_location_take_effect_immediately(pair: Pair, capsys: Capture) -> None:
+def test_changing_the_users_name_or_location_takes_effect_immediately(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     assert told(anna, capsys, "call me Bobby") == "Your name is now Bobby.\n"
     assert anna.says(capsys, "status")["name"] == "Bobby"

@@ -32,7 +32,7 @@ def ann(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Neighbour]:
     """A running node whose data directory's name has a space, an apostrophe and a Latin-1 byte."""
     node = Neighbour(tmp_path_factory.mktemp("a") / f"Ann's $x & {LATIN_1}", "Ann", "52.375,4.884")
     try:
-        started = typed(node, "up", "--detach")
+        started = run_cli(node, "up", "--detach")
         assert started.returncode == 0, started.stderr
         assert node.code("offer", "Łóżko", "--price", "20EUR") == 0
         yield node
@@ -40,7 +40,7 @@ def ann(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Neighbour]:
         node.down()
 
 
-def typed(node: Neighbour, *words: str, **env: str) -> subprocess.CompletedProcess[bytes]:
+def run_cli(node: Neighbour, *words: str, **env: str) -> subprocess.CompletedProcess[bytes]:
     command = [*PASSBY, *words, "--home", str(node.path)]
     return subprocess.run(
         command, capture_output=True, stdin=subprocess.DEVNULL, env=os.environ | env, check=False
@@ -75,7 +75,7 @@ def test_the_command_suggested_after_publishing_an_offer_works_when_pasted(
 
 
 def test_the_details_command_printed_by_sell_works_when_pasted_into_a_shell(ann: Neighbour) -> None:
-    printed = typed(ann, "sell", "kettle", "for", "5", "euro").stdout.decode()
+    printed = run_cli(ann, "sell", "kettle", "for", "5", "euro").stdout.decode()
     assert "5.00 EUR" in paste(printed.partition("  details")[2].splitlines()[0])
 
 
@@ -91,7 +91,7 @@ def test_a_suggested_command_preserves_apostrophes_and_ampersands_in_the_search_
 def test_the_chmod_hint_works_when_pasted(ann: Neighbour) -> None:
     ann.path.chmod(0o755)
     try:
-        paste(typed(ann, "status").stderr.decode().splitlines()[-1])
+        paste(run_cli(ann, "status").stderr.decode().splitlines()[-1])
         assert ann.path.stat().st_mode & 0o777 == 0o700
     finally:
         ann.path.chmod(0o700)
@@ -101,9 +101,9 @@ def test_the_chmod_hint_works_when_pasted(ann: Neighbour) -> None:
 def test_output_is_transliterated_to_the_terminal_encoding_but_exports_stay_utf_8(
     ann: Neighbour, encoding: str, name: str
 ) -> None:
-    assert name in typed(ann, "book", "--own", PYTHONIOENCODING=encoding).stdout.decode(encoding)
-    assert "Łóżko" in typed(ann, "export", "--csv", PYTHONIOENCODING=encoding).stdout.decode()
-    exported = json.loads(typed(ann, "export", PYTHONIOENCODING=encoding).stdout.decode())
+    assert name in run_cli(ann, "book", "--own", PYTHONIOENCODING=encoding).stdout.decode(encoding)
+    assert "Łóżko" in run_cli(ann, "export", "--csv", PYTHONIOENCODING=encoding).stdout.decode()
+    exported = json.loads(run_cli(ann, "export", PYTHONIOENCODING=encoding).stdout.decode())
     assert "Łóżko" in json.dumps(exported, ensure_ascii=False)
 
 

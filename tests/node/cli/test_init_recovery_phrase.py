@@ -1,4 +1,4 @@
-"""Deferring the recovery phrase when `init` runs unattended, as in a container."""
+"""`init --later` defers writing down the recovery phrase, for unattended setups."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from passby.node.home.data_directory import Home
 pytestmark = pytest.mark.e2e
 
 
-def test_the_recovery_phrase_stays_on_disk_until_two_words_are_confirmed(
+def test_the_recovery_phrase_file_is_deleted_once_the_user_confirms_two_of_its_words(
     tmp_path: Path, capsys: Capture
 ) -> None:
     home = ["--home", str(tmp_path / "ada")]
@@ -35,20 +35,20 @@ def test_the_recovery_phrase_stays_on_disk_until_two_words_are_confirmed(
     with subprocess.Popen(command, stdin=theirs, stdout=theirs, stderr=theirs) as asking:
         os.close(theirs)
 
-        def heard(pattern: str, key: bytes = b"") -> re.Match[str]:
+        def expect(pattern: str, key: bytes = b"") -> re.Match[str]:
             shown = ""
             while not (found := re.search(pattern, shown)):
                 os.write(ours, key)
                 shown += os.read(ours, 4096).decode()
             return found
 
-        heard(rf"24 {words[23]}[^\0]*Press any key")
+        expect(rf"24 {words[23]}[^\0]*Press any key")
         # Input typed before the program waits for a key is lost. Late input repeats the prompt.
-        first = int(heard(r"Word (\d+): ", b"\n")[1])
+        first = int(expect(r"Word (\d+): ", b"\n")[1])
         os.write(ours, f"{words[first - 1]}\n".encode())
-        second = int(heard(rf"Word (?!{first}:)(\d+): ")[1])
+        second = int(expect(rf"Word (?!{first}:)(\d+): ")[1])
         os.write(ours, f"{words[second - 1]}\n".encode())
-        heard("was deleted from this device")
+        expect("was deleted from this device")
     os.close(ours)
     assert asking.returncode == 0
     assert not kept.exists()

@@ -19,7 +19,7 @@ NOTE = "import sys; open(sys.argv[1], 'a').write(sys.stdin.read())"
 LADDER = ["offer", "Ladder", "--category", "tools/ladder", "--price", "10EUR"]
 
 
-class Told(Neighbour):
+class RecordingNode(Neighbour):
     """A node whose `notify_command` records each notification in a file."""
 
     def __init__(self, path: Path, name: str, place: str) -> None:
@@ -28,27 +28,27 @@ class Told(Neighbour):
         command = shlex.join([sys.executable, "-c", NOTE, str(self.file)])
         assert self.code("config", "set", "notify_command", command) == 0
 
-    def told(self) -> list[dict[str, Any]]:
+    def notifications(self) -> list[dict[str, Any]]:
         """Return all notifications so far, oldest first."""
         lines = self.file.read_text().splitlines() if self.file.exists() else []
         return [notice for line in lines for notice in json.loads(line)["notices"]]
 
-    def says_all(self, capsys: Capture, *words: str) -> Any:
+    def json_output(self, capsys: Capture, *words: str) -> Any:
         """Return a command's JSON output, whatever its exit code."""
         capsys.readouterr()
         self.code(*words)
         return json.loads(capsys.readouterr().out)
 
-    def hears(self, kind: str, text: str) -> None:
+    def wait_for_notification(self, kind: str, text: str) -> None:
         """Wait for a notification."""
-        until(lambda: (kind, text) in [(one["kind"], one["text"]) for one in self.told()])
+        until(lambda: (kind, text) in [(one["kind"], one["text"]) for one in self.notifications()])
 
 
 @pytest.fixture
-def two(tmp_path: Path) -> Iterator[tuple[Told, Told]]:
+def two(tmp_path: Path) -> Iterator[tuple[RecordingNode, RecordingNode]]:
     """Yield two connected nodes that record their notifications."""
-    anna = Told(tmp_path / "a", "Anna", "52.375,4.884")
-    bo = Told(tmp_path / "b", "Bo", "52.377,4.884")
+    anna = RecordingNode(tmp_path / "a", "Anna", "52.375,4.884")
+    bo = RecordingNode(tmp_path / "b", "Bo", "52.377,4.884")
     try:
         for one in (anna, bo):
             code, _, said = one.up()
@@ -61,33 +61,35 @@ def two(tmp_path: Path) -> Iterator[tuple[Told, Told]]:
 
 
 def test_each_side_is_notified_exactly_once_even_across_a_restart(
-    two: tuple[Told, Told], capsys: Capture
+    two: tuple[RecordingNode, RecordingNode], capsys: Capture
 ) -> None:
     anna, bo = two
     ladder = anna.says(capsys, *LADDER)["id"]
     until(lambda: bo.says(capsys, "book")["lots"])
     bo.says(capsys, "ask", "ladder", "How wide is it?")
-    anna.hears("message", "Message from Bo about “Ladder”: How wide is it?")
+    anna.wait_for_notification("message", "Message from Bo about “Ladder”: How wide is it?")
     anna.says(capsys, "edit", ladder, "--price", "8EUR")
-    bo.hears("changed", "Price drop: “Ladder” is now €8 (was €10).")
+    bo.wait_for_notification("changed", "Price drop: “Ladder” is now €8 (was €10).")
     # Anna's node is off during Bo's request. She is notified later, without duplicates.
     anna.down()
     trade = bo.says(capsys, "propose", ladder)["id"]
     assert anna.up()[0] == 0
     join(anna, bo)
-    anna.hears("ask", "Bo requested “Ladder”. Total: €8.")
-    assert [one["kind"] for one in anna.told()] == ["message", "ask"]
+    anna.wait_for_notification("ask", "Bo requested “Ladder”. Total: €8.")
+    assert [one["kind"] for one in anna.notifications()] == ["message", "ask"]
     news = anna.says(capsys, "news")
     assert [one["id"] for one in news["your_turn"]] == [trade]
     assert [one["kind"] for one in news["notices"] if one["new"]] == ["ask", "message"]
     assert anna.says(capsys, "news")["new"] == 0
     anna.says(capsys, "accept", trade)
-    bo.hears("yes", "Anna accepted your request. “Ladder” is reserved for you. Total: €8.")
+    bo.wait_for_notification(
+        "yes", "Anna accepted your request. “Ladder” is reserved for you. Total: €8."
+    )
     assert "Ladder, Bo, to hand over" in anna.shows(capsys, "news")
     # A failing notification command is reported and blocks nothing.
     anna.says(capsys, "config", "set", "notify_command", "/no/such/program")
     assert anna.code("notify", "test") == 1
-    checks = anna.says_all(capsys, "doctor")["checks"]
+    checks = anna.json_output(capsys, "doctor")["checks"]
     assert "Could not run" in next(one["detail"] for one in checks if one["name"] == "notices")
     anna.says(capsys, "notify", "off")
     assert anna.says(capsys, "notify", "status")["ways"] == []

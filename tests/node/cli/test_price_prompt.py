@@ -33,7 +33,7 @@ def offers(seller: Neighbour, name: str) -> list[dict[str, Any]]:
     return [lot for lot in lots if name in lot["name"]]
 
 
-def curve(seller: Neighbour, name: str) -> tuple[int, int]:
+def first_and_last_price(seller: Neighbour, name: str) -> tuple[int, int]:
     (lot,) = until(lambda: offers(seller, name))
     assert lot["price"]["knots"][-1][0] == lot["best_before_ms"]
     return lot["price"]["minor"], lot["price"]["knots"][-1][1]
@@ -48,7 +48,7 @@ def test_selling_expiring_brake_fluid_suggests_and_publishes_a_falling_price(jo:
     shown = at_terminal(jo, f"sell {FOUNDING}", "us\n12 euro\n")
     assert "Suggested price: 6.00 EUR, falling to 2.40 EUR" in shown
     assert "Based on the original price of 12.00 EUR for 473 ml, with 35 days left." in shown
-    assert curve(jo, "DOT 5.1 brake fluid for Volvo V70") == (600, 240)
+    assert first_and_last_price(jo, "DOT 5.1 brake fluid for Volvo V70") == (600, 240)
 
 
 @pytest.mark.parametrize(
@@ -66,12 +66,12 @@ def test_the_suggested_price_for_half_a_bag_uses_half_of_the_original_price(
     (lot,) = until(lambda: offers(jo, name))
     assert lot["name"] == name
     assert lot["price"]["per_amount"] == 5000
-    assert curve(jo, name)[0] < 2200
+    assert first_and_last_price(jo, name)[0] < 2200
 
 
 def test_a_small_nominal_price_is_suggested_if_the_original_price_is_unknown(jo: Neighbour) -> None:
     assert "token price" in at_terminal(jo, "sunscreen, expires in 3 weeks", "no idea\n")
-    assert curve(jo, "sunscreen") == (200, 0)
+    assert first_and_last_price(jo, "sunscreen") == (200, 0)
 
 
 def test_the_user_can_decline_the_suggested_price_and_type_a_fixed_one(jo: Neighbour) -> None:
@@ -96,7 +96,7 @@ def test_without_a_terminal_a_suggested_price_is_published_only_via_the_printed_
     assert "Suggested price: 12.00 EUR, falling to 4.80 EUR" in lines[0]
     assert not offers(jo, name)
     assert paste(lines) == 0
-    assert curve(jo, name) == (1200, 480)
+    assert first_and_last_price(jo, name) == (1200, 480)
 
 
 def test_the_suggested_price_of_an_inventory_item_is_based_on_its_purchase_price(
@@ -104,7 +104,7 @@ def test_the_suggested_price_of_an_inventory_item_is_based_on_its_purchase_price
 ) -> None:
     told(jo, capsys, "thing add 1 litre of coolant, expires in 5 weeks, cost 20 euro")
     assert paste(refused(jo, capsys, "thing offer half coolant")) == 0
-    assert curve(jo, "coolant") == (500, 200)
+    assert first_and_last_price(jo, "coolant") == (500, 200)
 
 
 def test_an_offer_drafted_by_a_rule_shows_its_suggested_price_before_approval(
@@ -120,4 +120,4 @@ def test_an_offer_drafted_by_a_rule_shows_its_suggested_price_before_approval(
     assert price in lines[0]
     assert not offers(jo, "varnish")
     assert paste(lines) == 0
-    assert curve(jo, "varnish") == (1000, 400)
+    assert first_and_last_price(jo, "varnish") == (1000, 400)

@@ -9,7 +9,9 @@ from tests.polling import until
 pytestmark = pytest.mark.e2e
 
 
-def test_a_weekly_order_buys_the_named_offer(pair: Pair, capsys: Capture) -> None:
+def test_buy_every_week_creates_a_recurring_order_that_buys_the_matching_offer(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "offer 5 fruit crates for 12 euro each")
     told(anna, capsys, "offer plum jam 2 euro")

@@ -102,7 +102,9 @@ def test_receiving_fewer_items_than_ordered_is_recorded_and_partly_refunded(
     assert "I've refunded you 0.50 EUR for “eggs”. (missing egg)" in said
 
 
-def test_a_question_that_names_a_price_suggests_a_bid(pair: Pair, capsys: Capture) -> None:
+def test_a_chat_question_that_mentions_a_price_suggests_the_bid_command(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "sell desk for 80 euro")
     finds(bo, capsys, "desk")
@@ -233,9 +235,10 @@ def test_a_reply_with_a_time_but_no_recipient_offers_to_message_the_latest_sende
     assert any(" trade reschedule " in line and "radishes, Finn" in line for line in lines)
 
 
-def test_commands_like_offer_list_and_sell_all_show_the_users_own_listings(
+def test_list_or_all_after_a_listing_command_shows_the_users_own_listings(
     pair: Pair, capsys: Capture
 ) -> None:
+    """For example, `offer list` and `sell all` do not publish an item called "list" or "all"."""
     anna, _ = pair
     told(anna, capsys, "sell garden bench for 30 euro")
     told(anna, capsys, "request a sledge")

@@ -42,7 +42,7 @@ def test_free_text_commands_list_and_request_half_a_bottle_of_brake_fluid(
     assert trade_of(anna, capsys, "brake fluid")["legs"][0]["total_minor"] == 300
 
 
-def test_a_ladder_is_lent_this_weekend_and_relisted_after_a_no_show(
+def test_free_text_commands_request_a_loan_and_relist_the_item_after_a_no_show(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair
@@ -61,7 +61,7 @@ def test_a_ladder_is_lent_this_weekend_and_relisted_after_a_no_show(
     assert (again["id"], again["remaining"], again["reserved"]) == (lot["id"], 1, 0)
 
 
-def test_a_limit_of_one_jar_per_person_is_enforced(pair: Pair, capsys: Capture) -> None:
+def test_a_per_person_limit_given_in_free_text_is_enforced(pair: Pair, capsys: Capture) -> None:
     anna, bo = pair
     told(anna, capsys, "give 3 jars of jam, one a person")
     assert found(bo, capsys, "jam")["remaining"] == 3
@@ -75,7 +75,7 @@ def test_a_limit_of_one_jar_per_person_is_enforced(pair: Pair, capsys: Capture) 
     assert "At most 1 pc can go to one person" in refused(anna, capsys, "accept the jam")[0]
 
 
-def test_eggs_are_offered_every_saturday_to_trusted_people_first(
+def test_free_text_creates_a_weekly_offer_that_only_trusted_people_see_at_first(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair
@@ -101,14 +101,18 @@ def test_booking_an_hour_of_a_service_shows_its_price_as_owed(pair: Pair, capsys
     until(lambda: "30.00 EUR  guitar lessons" in told(bo, capsys, "what do I owe"))
 
 
-def test_a_drill_is_found_in_dutch_and_with_a_letter_missing(pair: Pair, capsys: Capture) -> None:
+def test_search_finds_a_listing_by_a_translated_or_misspelled_name(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "lend drill for 3 days")
     for typed in ("boormachine", "dril", "Bohrmaschine"):
         assert found(bo, capsys, typed)["name"] == "drill", typed
 
 
-def test_an_alert_notifies_the_user_when_a_cot_is_listed(pair: Pair, capsys: Capture) -> None:
+def test_a_saved_search_notifies_the_user_when_a_matching_item_is_listed(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(bo, capsys, "tell me when a cot turns up")
     told(anna, capsys, "sell cot for 20 euro")
@@ -119,7 +123,7 @@ def test_an_alert_notifies_the_user_when_a_cot_is_listed(pair: Pair, capsys: Cap
     )
 
 
-def test_a_ride_to_the_station_is_requested_and_found(pair: Pair, capsys: Capture) -> None:
+def test_a_ride_is_requested_and_found_with_free_text_commands(pair: Pair, capsys: Capture) -> None:
     anna, bo = pair
     day = f"{datetime.now(UTC) + timedelta(days=3):%A}".lower()
     told(anna, capsys, f"offer ride to the station {day} at seven for 2 euro")
@@ -164,7 +168,7 @@ def test_cli_output_uses_the_configured_language(pair: Pair, capsys: Capture) ->
     assert bo.says(capsys, "mine", "Fahrrad")["lots"][0]["total_minor"] == 4000
 
 
-def test_the_sentence_accept_the_first_accepts_the_earlier_of_two_requests(
+def test_accepting_the_first_of_two_requests_in_free_text_picks_the_earlier_one(
     pair: Pair, capsys: Capture, tmp_path: Path
 ) -> None:
     anna, bo = pair

@@ -182,7 +182,9 @@ def test_a_user_can_set_and_remove_reminders(pair: Pair, capsys: Capture) -> Non
     assert len(bo.says(capsys, "reminder", "list")["reminders"]) == 1
 
 
-def test_a_quote_ends_when_its_trade_is_cancelled(pair: Pair, capsys: Capture) -> None:
+def test_a_price_quote_is_no_longer_listed_after_its_trade_is_cancelled(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "sell wall clock for 20 euro")
     finds(bo, capsys, "wall clock")

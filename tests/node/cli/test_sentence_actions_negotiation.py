@@ -49,7 +49,9 @@ def test_a_search_or_remark_that_mentions_a_price_does_not_send_a_bid(
         assert "You offer" not in capsys.readouterr().out, typed
 
 
-def test_a_trade_is_rescheduled_refunded_and_returned(pair: Pair, capsys: Capture) -> None:
+def test_a_trade_can_be_rescheduled_refunded_and_returned_with_free_text_commands(
+    pair: Pair, capsys: Capture
+) -> None:
     ida, tom = pair
     told(ida, capsys, "sell Schlitten for 12 euro")
     finds(tom, capsys, "sled")
@@ -78,7 +80,9 @@ def test_a_trade_is_rescheduled_refunded_and_returned(pair: Pair, capsys: Captur
     until(lambda: "Returned: Schlitten from Tom" in told(ida, capsys, "trade show sled"))
 
 
-def test_a_paused_listing_is_shown_with_its_original_terms(pair: Pair, capsys: Capture) -> None:
+def test_resume_shows_the_original_price_of_the_paused_listings_to_choose_from(
+    pair: Pair, capsys: Capture
+) -> None:
     ida, _ = pair
     told(ida, capsys, "sell piano for 90 euro")
     told(ida, capsys, "sell drill for 20 euro")

@@ -64,7 +64,7 @@ def test_free_text_commands_can_ask_haggle_pay_and_complain_during_a_trade(
     told(anna, capsys, "close Kommode")
 
 
-def test_a_swap_leaves_no_debt_and_accept_the_first_picks_the_oldest_request(
+def test_free_text_commands_complete_a_swap_without_debt_and_accept_the_oldest_request(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair

@@ -22,10 +22,10 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
 
 
 @pytest.fixture
-def says(capsys: Capture, monkeypatch: pytest.MonkeyPatch):
+def confirm(capsys: Capture, monkeypatch: pytest.MonkeyPatch):
     """Return a function that declines, then confirms a command, and asserts on its preview."""
 
-    def typed(who, line: str, answers: str) -> tuple[int, str]:
+    def run_with_answers(who, line: str, answers: str) -> tuple[int, str]:
         with monkeypatch.context() as patch:
             patch.setattr(Session, "can_ask", property(lambda one: not one.as_json))
             patch.setattr("sys.stdin", io.StringIO(answers))
@@ -37,58 +37,59 @@ def says(capsys: Capture, monkeypatch: pytest.MonkeyPatch):
         own = [one["last"]["id"] for one in threads if one["last"]["state"] != "in"]
         return who.says(capsys, "status")["head"], own
 
-    def twice(who, line: str, *shown: str) -> None:
+    def decline_then_confirm(who, line: str, *shown: str) -> None:
         before = sent(who)
-        code, out = typed(who, line, "n\n")
+        code, out = run_with_answers(who, line, "n\n")
         assert (code, sent(who)) == (130, before), out
-        code, out = typed(who, line, "y\n" * len(shown))
+        code, out = run_with_answers(who, line, "y\n" * len(shown))
         assert code == 0, out
         assert out.count("]: ") == len(shown), out
         for one in shown:
             assert one in " ".join(out.split())
 
-    return twice
+    return decline_then_confirm
 
 
 def test_each_trade_step_is_previewed_with_item_person_and_amount(
-    pair: Pair, capsys: Capture, says
+    pair: Pair, capsys: Capture, confirm
 ) -> None:
     ida, tom = pair
 
     def leg(who):
         return who.says(capsys, "trade", "show", "honey")["legs"][0]
 
-    says(
+    confirm(
         ida,
         "I have 6 jars of honey, 4 euro a jar",
         "title honey amount 6 pc price 4.00 EUR each, 24.00",
     )
     dearer = "the honey costs 5 euro now, the bees had a bad year"
-    says(ida, dearer, "Not used: the bees had a bad year title honey price 4.00 EUR each")
+    confirm(ida, dearer, "Not used: the bees had a bad year title honey price 4.00 EUR each")
     finds(tom, capsys, "honey")
     until(lambda: "5.00 EUR" in told(tom, capsys, "book honey"))
-    says(tom, "is the honey runny?", "to Ida about honey message is the honey runny?")
-    says(tom, "I would like two jars of honey", "amount 2 pc total 10.00 EUR")
+    confirm(tom, "is the honey runny?", "to Ida about honey message is the honey runny?")
+    confirm(tom, "I would like two jars of honey", "amount 2 pc total 10.00 EUR")
     until(lambda: "honey" in told(ida, capsys, "trades"))
-    says(ida, "Tom can have the honey", "item 2 pc honey with Tom price 10.00 EUR Accept this")
+    confirm(ida, "Tom can have the honey", "item 2 pc honey with Tom price 10.00 EUR Accept this")
     code = until(lambda: tom.says(capsys, "trade", "show", "honey")["code"])
     until(lambda: leg(ida)["committed"])
-    says(tom, "I paid Ida", "with Ida price 10.00 EUR message I have paid 10.00 EUR. Tell them")
+    confirm(tom, "I paid Ida", "with Ida price 10.00 EUR message I have paid 10.00 EUR. Tell them")
     assert "honey" in told(tom, capsys, "what does Ida sell")
     assert "honey" not in told(tom, capsys, "what does Karl sell")
     at_door = f"Tom fetched the honey and paid, he said {code}"
     assert "Confirm that you were paid?" in at_terminal(ida, at_door, "")
     until(lambda: leg(tom)["handed_over"] and leg(tom)["paid"])
-    says(tom, "five stars for Ida", "Confirm that you received it?", "with Ida rating ★★★★★")
+    confirm(tom, "five stars for Ida", "Confirm that you received it?", "with Ida rating ★★★★★")
     (rated,) = until(lambda: ida.says(capsys, "trade", "show", "honey")["ratings"])
     assert rated["stars"] == 5
-    says(ida, "I gave Tom 1 euro back", "item 2 pc honey with Tom price 1.00 EUR")
-    says(ida, "I am away for two weeks", "Pause all your offers until")
+    confirm(ida, "I gave Tom 1 euro back", "item 2 pc honey with Tom price 1.00 EUR")
+    confirm(ida, "I am away for two weeks", "Pause all your offers until")
 
 
-def test_a_sentence_with_several_actions_runs_all_if_confirmed_and_otherwise_lists_them(
-    pair: Pair, capsys: Capture, says
+def test_a_sentence_with_several_actions_runs_them_only_after_confirmation(
+    pair: Pair, capsys: Capture, confirm
 ) -> None:
+    """Without confirmation, the actions are listed and none of them runs."""
     ida, tom = pair
     said = "sell a toaster for 8 euro and give away some old magazines"
     assert run([*said.split(), "--home", str(tom.path)]) == 2
@@ -97,7 +98,7 @@ def test_a_sentence_with_several_actions_runs_all_if_confirmed_and_otherwise_lis
     told(tom, capsys, f"{said} --yes")
     finds(ida, capsys, "toaster")
     finds(ida, capsys, "magazines")
-    says(
+    confirm(
         ida, "would Tom take 6 for the toaster", "item toaster to Tom price 6.00 EUR Send this bid?"
     )
     until(lambda: "6.00 EUR" in told(tom, capsys, "prices"))
@@ -107,9 +108,9 @@ def test_a_sentence_with_several_actions_runs_all_if_confirmed_and_otherwise_lis
     assert "No matching listings" in at_terminal(tom, "walnut sideboard", "1")
     assert "Usage" in told(tom, capsys, "help bid")
     assert "7.00 EUR" in told(tom, capsys, "read 6 is too little, I could do 7")
-    says(tom, "6 is too little, I could do 7", "7.00 EUR")
+    confirm(tom, "6 is too little, I could do 7", "7.00 EUR")
     until(lambda: "7.00 EUR" in told(ida, capsys, "prices"))
-    says(ida, "ok 7 is fine and I will take the magazines", "Accept 7.00 EUR?", "Request ")
+    confirm(ida, "ok 7 is fine and I will take the magazines", "Accept 7.00 EUR?", "Request ")
     until(
         lambda: (
             len(tom.says(capsys, "trade", "list")["trades"]) >= 2
@@ -120,21 +121,21 @@ def test_a_sentence_with_several_actions_runs_all_if_confirmed_and_otherwise_lis
     code = until(lambda: ida.says(capsys, "trade", "show", "toaster")["code"])
     until(lambda: "handover" in told(tom, capsys, "trade show toaster"))
     told(tom, capsys, f"handover toaster {code}")
-    says(tom, "receive toaster --money --paid 5", "waives the remaining 2.00 EUR")
+    confirm(tom, "receive toaster --money --paid 5", "waives the remaining 2.00 EUR")
 
 
-def test_accepting_previews_the_buyers_message_and_a_rating_before_payment_is_deferred(
-    pair: Pair, capsys: Capture, says
+def test_accept_previews_the_buyers_message_and_an_early_rating_is_saved_for_later(
+    pair: Pair, capsys: Capture, confirm
 ) -> None:
     ida, tom = pair
     told(ida, capsys, "sell kettle for 4 euro")
     finds(tom, capsys, "kettle")
     tom.says(capsys, "buy", "kettle", "--yes", "--text", "with its lid")
     until(lambda: "kettle" in told(ida, capsys, "trades"))
-    says(ida, "Tom can have the kettle", "Tom writes: “with its lid” item kettle with Tom")
+    confirm(ida, "Tom can have the kettle", "Tom writes: “with its lid” item kettle with Tom")
     code = until(lambda: tom.says(capsys, "trade", "show", "kettle")["code"])
     until(lambda: "handover" in told(ida, capsys, "trade show kettle"))
-    says(tom, "can we move the kettle to thursday at 5 pm", "new date Thursday")
+    confirm(tom, "can we move the kettle to thursday at 5 pm", "new date Thursday")
     told(ida, capsys, f"handover kettle {code}")
     assert "(★★★★) is saved" in told(ida, capsys, "rate kettle 4")
     assert "(★★★★) is saved" in told(ida, capsys, "trade show kettle")
@@ -155,9 +156,9 @@ def test_accepting_previews_the_buyers_message_and_a_rating_before_payment_is_de
     ],
 )
 def test_explicit_listing_commands_also_show_a_preview_and_ask_for_confirmation(
-    pair: Pair, says, line: str, shown: str
+    pair: Pair, confirm, line: str, shown: str
 ) -> None:
-    says(pair[0], line, shown)
+    confirm(pair[0], line, shown)
 
 
 def test_the_yes_flag_or_an_options_only_command_skips_the_confirmation_prompt(pair: Pair) -> None:

@@ -26,7 +26,7 @@ def declined(home, line):
     ):
         code, output, changes = typed(home, *shlex.split(line))
     assert code == 130, (line, output)
-    # A proposal without `seen` terms only asks the node for them.
+    # A proposal whose `seen` is null only fetches the terms, so it does not count as a change.
     assert [change for change in changes if change[1].get("seen", 0) is not None] == [], line
     return output
 

@@ -43,7 +43,7 @@ def names(line: str) -> set[str]:
     }
 
 
-def meant(said: str) -> tuple[str, bool]:
+def resolve_sentence(said: str) -> tuple[str, bool]:
     """Return the command line for a sentence, and whether it is only suggested instead of run."""
     try:
         return " ".join(line_of(said.split())), False
@@ -54,7 +54,7 @@ def meant(said: str) -> tuple[str, bool]:
 @pytest.mark.slow
 @pytest.mark.parametrize(("said", "line"), SENTENCES)
 def test_a_sentence_maps_to_the_expected_command(said: str, line: str) -> None:
-    found = meant(said)[0]
+    found = resolve_sentence(said)[0]
     assert found.split()[0] == line.split(maxsplit=1)[0]
     assert names(line) <= names(found)
 
@@ -73,7 +73,7 @@ def test_a_trade_id_is_not_parsed_as_a_time(trade: str) -> None:
     ],
 )
 def test_an_irreversible_command_is_only_suggested(said: str) -> None:
-    assert meant(said)[1]
+    assert resolve_sentence(said)[1]
 
 
 @pytest.mark.parametrize(
@@ -92,7 +92,7 @@ def test_an_item_name_like_price_tag_gun_is_not_mistaken_for_a_command(said: str
     assert nearest_deed(said.split()) is None
 
 
-def test_valid_arguments_of_a_command_are_not_read_as_another_intent() -> None:
+def test_free_text_after_a_command_name_is_not_reinterpreted_as_another_command() -> None:
     for said in (
         "offer travel cot, I am moving to Paris",
         "say I am back on friday",
@@ -100,4 +100,4 @@ def test_valid_arguments_of_a_command_are_not_read_as_another_intent() -> None:
         "find phone charger",
     ):
         line = said.replace("find", "book")
-        assert meant(said) == (line, False)
+        assert resolve_sentence(said) == (line, False)

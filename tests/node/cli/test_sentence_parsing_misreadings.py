@@ -99,7 +99,9 @@ def test_the_trades_command_suggests_queueing_a_second_request_for_a_reserved_it
     until(lambda: "--queue" in told(anna, capsys, "trades"))
 
 
-def test_a_reply_applies_to_the_pending_bid_or_trade(pair: Pair, capsys: Capture) -> None:
+def test_short_replies_without_an_item_name_apply_to_the_pending_bid_or_trade(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, bo = pair
     told(anna, capsys, "sell garden bench for 60 euro")
     finds(bo, capsys, "garden bench")

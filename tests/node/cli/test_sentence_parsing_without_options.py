@@ -13,7 +13,7 @@ from passby.node.cli import run
 pytestmark = pytest.mark.e2e
 
 
-def test_a_loan_is_found_requested_and_handed_over_in_plain_words(
+def test_a_loan_can_be_found_requested_and_handed_over_with_free_text_commands(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair
@@ -67,7 +67,9 @@ def test_an_ambiguous_listing_name_prints_one_command_for_each_match(
     told(anna, capsys, "delete sofa")
 
 
-def test_an_ambiguous_sentence_is_shown_as_two_commands(pair: Pair, capsys: Capture) -> None:
+def test_an_ambiguous_sentence_prints_one_command_for_each_interpretation(
+    pair: Pair, capsys: Capture
+) -> None:
     anna, _ = pair
     home = f"--home {anna.path}"
     assert refused(anna, capsys, "sell cargo bike 2.500 EUR")[1:] == [

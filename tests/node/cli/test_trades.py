@@ -38,6 +38,7 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
 def test_a_quoted_trade_runs_through_address_messages_rating_and_receipt(
     pair: Pair, capsys: Capture, tmp_path: Path
 ) -> None:
+    """The buyer bids, the seller replies with a price quote, and both complete the trade."""
     anna, bo = pair
     fluid = ["offer", "Brake fluid", "--category", "fluids/brake-fluid", "--price", "4EUR"]
     lot = anna.says(capsys, *fluid, "--amount", "946 ml", "--per-person", "500 ml")["id"][:8]
@@ -281,7 +282,7 @@ def test_repeat_accepts_synonyms_of_weekly_and_handover_takes_the_code_as_argume
     assert anna.says(capsys, "handover", trade, *code.split())["legs"][0]["handed_over"]
 
 
-def test_the_result_of_accept_names_the_buyer_as_the_party_being_waited_for(
+def test_accept_reports_that_the_trade_is_waiting_for_the_buyer(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair
@@ -297,7 +298,7 @@ def test_the_result_of_accept_names_the_buyer_as_the_party_being_waited_for(
         ]
         until(lambda: anna.says(capsys, "trade", "show", trade)["state"] == "CONFIRMED")
     assert accepted["waiting_for"][0]["step"] == "receipt"
-    # The seller's own handover comes first, so the text does not mention the buyer's receipt.
+    # The seller must hand over first, so the text output does not mention the buyer's step.
     assert accepted["waiting_for"][0]["words"] not in anna.shows(capsys, "accept", trade)
 
 

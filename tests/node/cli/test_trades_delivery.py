@@ -12,7 +12,7 @@ pytestmark = pytest.mark.e2e
 
 
 @pytest.fixture(scope="module")
-def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Neighbour]]:
+def three_nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Neighbour]]:
     folder = tmp_path_factory.mktemp("d")
     places = {"Anna": "52.375,4.884", "Bo": "52.377,4.884", "Cyd": "52.376,4.886"}
     people = [Neighbour(folder / name[0].lower(), name, at) for name, at in places.items()]
@@ -27,9 +27,9 @@ def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Neighbour]
 
 
 def test_a_carrier_returns_undelivered_goods_and_the_seller_relists_them(
-    street: list[Neighbour], capsys: Capture
+    three_nodes: list[Neighbour], capsys: Capture
 ) -> None:
-    anna, bo, cyd = street
+    anna, bo, cyd = three_nodes
     for one in (bo, cyd):
         link = anna.shows(capsys, "invite").strip()
         assert one.code("join", link) == 0
@@ -43,7 +43,7 @@ def test_a_carrier_returns_undelivered_goods_and_the_seller_relists_them(
     until(
         lambda: all(
             {goods, room["id"]} <= {lot["id"] for lot in one.says(capsys, "book")["lots"]}
-            for one in street
+            for one in three_nodes
         )
     )
     ask = ["propose", goods[:8], "--carrier", room["id"][:8]]
@@ -53,7 +53,7 @@ def test_a_carrier_returns_undelivered_goods_and_the_seller_relists_them(
     for one in (anna, cyd):
         until(lambda one=one: trade in str(one.says(capsys, "trade", "list")))
         one.says(capsys, "accept", trade[:8])
-    for one in street:
+    for one in three_nodes:
         until(lambda one=one: one.says(capsys, "trade", "show", trade[:8])["state"] == "CONFIRMED")
     assert "delivered by Cyd" in bo.shows(capsys, "trade", "show", trade[:8])
     code = cyd.says(capsys, "trade", "show", trade[:8])["code"]

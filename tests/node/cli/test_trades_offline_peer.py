@@ -14,7 +14,7 @@ pytestmark = pytest.mark.e2e
 
 
 @contextmanager
-def asleep(one: Neighbour, other: Neighbour) -> Iterator[None]:
+def offline(one: Neighbour, other: Neighbour) -> Iterator[None]:
     """Stop a node for the duration of the block, then restart and reconnect it."""
     one.down()
     yield
@@ -49,8 +49,8 @@ def wait_for(one: Neighbour, capsys: Capture, trade: str, state: str) -> Any:
 def test_edits_reach_a_peer_that_was_offline(pair: Pair, capsys: Capture) -> None:
     anna, bo = pair
     lot = offer(anna, bo, capsys, "Chairs", "--amount", "2 pieces")
-    with asleep(bo, anna):
-        # One of the two went to a colleague, and the other may stay a week longer.
+    with offline(bo, anna):
+        # The seller reduces the stock and extends the offer, then changes its name and price.
         anna.says(capsys, "edit", lot, "--amount", "1 piece", "--until", "5 weeks")
         anna.says(capsys, "edit", lot, "--name", "Green chair", "--price", "8EUR")
 
@@ -60,10 +60,10 @@ def test_edits_reach_a_peer_that_was_offline(pair: Pair, capsys: Capture) -> Non
 
     found = until(seen)
     assert (found["id"], found["remaining"], found["total_minor"]) == (lot, 1, 800)
-    with asleep(bo, anna):
+    with offline(bo, anna):
         anna.says(capsys, "pause", "--all", "--until", "2 weeks")
     until(lambda: lot not in [one["id"] for one in bo.says(capsys, "book")["lots"]])
-    with asleep(bo, anna):
+    with offline(bo, anna):
         anna.says(capsys, "resume", "--all")
     until(lambda: lot in [one["id"] for one in bo.says(capsys, "book")["lots"]])
 
@@ -75,17 +75,17 @@ def test_acceptance_rescheduling_and_cancellation_reach_a_peer_that_was_offline(
     lot = offer(anna, bo, capsys, "Table")
     trade = bo.says(capsys, "propose", lot)["id"]
     until(lambda: trade_of(anna, capsys, trade))
-    with asleep(bo, anna):
+    with offline(bo, anna):
         anna.says(capsys, "accept", trade)
     wait_for(anna, capsys, trade, "CONFIRMED")
-    with asleep(anna, bo):
+    with offline(anna, bo):
         # Bo is ill and asks for a later day.
         bo.says(capsys, "later", trade, "9 days")
     until(lambda: trade_of(anna, capsys, trade)["asked_later"])
-    with asleep(bo, anna):
+    with offline(bo, anna):
         agreed = anna.says(capsys, "later", trade)["put_off_until_ms"]
     until(lambda: trade_of(bo, capsys, trade)["put_off_until_ms"] == agreed)
-    with asleep(bo, anna):
+    with offline(bo, anna):
         anna.says(capsys, "cancel", trade, "--reason", "I am ill")
     found = wait_for(bo, capsys, trade, "CANCELLED")
     assert [(mark["name"], mark["before_ms"] > 0) for mark in found["called_off"]] == [
@@ -102,7 +102,7 @@ def test_withdrawing_a_request_before_acceptance_is_not_recorded_against_either_
     lot = offer(anna, bo, capsys, "Lamp")
     trade = bo.says(capsys, "propose", lot)["id"]
     until(lambda: trade_of(anna, capsys, trade))
-    with asleep(anna, bo):
+    with offline(anna, bo):
         bo.says(capsys, "cancel", trade)
     assert wait_for(anna, capsys, trade, "CANCELLED")["called_off"] == []
     assert anna.says(capsys, "book", lot)["remaining"] == 1
@@ -113,7 +113,7 @@ def test_a_bid_is_answered_while_the_bidder_is_offline(pair: Pair, capsys: Captu
     lot = offer(anna, bo, capsys, "Shelf")
     bo.says(capsys, "bid", lot, "--price", "6EUR")
     until(lambda: anna.says(capsys, "quotes")["bids"])
-    with asleep(bo, anna):
+    with offline(bo, anna):
         answer = ["quote", lot, "--lot", lot, "--price", "7EUR", "--valid", "2 days"]
         assert "Could not find anyone" in anna.refuses(capsys, 4, *answer, "--to", "Cem")
         anna.says(capsys, *answer, "--to", "Bo")
@@ -129,7 +129,7 @@ def test_a_peer_sees_the_sellers_new_location_and_name_on_an_existing_offer(
     anna, bo = pair
     lot = offer(anna, bo, capsys, "Bench")
     away = bo.says(capsys, "book", lot)["distance_m"]
-    with asleep(anna, bo):
+    with offline(anna, bo):
         anna.says(capsys, "config", "set", "cell", "52.382,4.884")
         anna.says(capsys, "config", "set", "name", "Anna B.")
     until(lambda: bo.says(capsys, "book", lot)["distance_m"] != away)

@@ -32,7 +32,7 @@ def test_every_group_rejects_an_unknown_subcommand(chatting: Pair, capsys: Captu
     wrong = {}
     for line in (f"{group} {word}" for group in GROUPS for word in ("run", "start", "xyzzy")):
         if line in {"message xyzzy", "alert xyzzy", "listing start"}:
-            continue  # a message, an alert for "xyzzy", and `listing resume`
+            continue  # valid: send a message, save a search for "xyzzy", resume listings
         if line in {"node start", "item refill start"}:
             continue  # aliases of `up` and `item refill subscribe`
         if line == "item garage xyzzy":

@@ -76,7 +76,7 @@ def test_proposing_a_swap_on_a_terminal_warns_that_the_trade_is_public(
     assert NOTICE not in shown
 
 
-def test_buying_for_a_wanted_listing_warns_that_timing_can_reveal_the_buyer(
+def test_buying_an_item_after_posting_a_wanted_listing_warns_that_timing_can_reveal_the_buyer(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair

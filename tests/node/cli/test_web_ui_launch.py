@@ -18,7 +18,7 @@ LINK = "http://127.0.0.1:4480/enter/key"
 
 
 @pytest.fixture
-def told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SimpleQueue[LocalError]:
+def notifications(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SimpleQueue[LocalError]:
     """Capture desktop notifications, with `tmp_path` as the only directory on PATH."""
     monkeypatch.delenv("BROWSER", raising=False)
     monkeypatch.setenv("DISPLAY", ":no-such-screen")
@@ -28,7 +28,7 @@ def told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SimpleQueue[LocalEr
     return heard
 
 
-def opens_by(folder: Path, *lines: str) -> None:
+def write_xdg_open(folder: Path, *lines: str) -> None:
     """Write a fake `xdg-open` into `folder` that runs the given shell lines."""
     program = folder / "xdg-open"
     program.write_text("\n".join(["#!/bin/sh", f"cd '{folder}'", *lines, ""]))
@@ -36,20 +36,20 @@ def opens_by(folder: Path, *lines: str) -> None:
 
 
 def test_a_browser_failure_is_reported_without_blocking_startup(
-    tmp_path: Path, told: SimpleQueue[LocalError]
+    tmp_path: Path, notifications: SimpleQueue[LocalError]
 ) -> None:
     # A browser may not exit until the page has been served.
-    opens_by(tmp_path, "until [ -e served ]; do /bin/sleep 0.1; done", "exit 3")
+    write_xdg_open(tmp_path, "until [ -e served ]; do /bin/sleep 0.1; done", "exit 3")
     web_ui_launch.show_page(LINK, tmp_path / "home")
-    assert told.empty()
+    assert notifications.empty()
     (tmp_path / "served").touch()
-    assert "Could not open a browser" in told.get(timeout=60).message
+    assert "Could not open a browser" in notifications.get(timeout=60).message
 
 
 def test_the_sign_in_link_is_passed_in_a_private_file_and_not_as_an_argument(
-    tmp_path: Path, told: SimpleQueue[LocalError]
+    tmp_path: Path, notifications: SimpleQueue[LocalError]
 ) -> None:
-    opens_by(tmp_path, 'echo "$0 $@" >opened', "/usr/bin/env >>opened")
+    write_xdg_open(tmp_path, 'echo "$0 $@" >opened', "/usr/bin/env >>opened")
     before, home = set(running_threads()), tmp_path / "home"
     web_ui_launch.show_page(LINK, home)
     for thread in set(running_threads()) - before:
@@ -62,19 +62,19 @@ def test_the_sign_in_link_is_passed_in_a_private_file_and_not_as_an_argument(
     other = write_opening_page(home, f"{LINK}-2")  # from a second launch
     remove_opening_page(home, "key")
     assert (page.exists(), other.exists()) == (False, True)
-    assert told.empty()
+    assert notifications.empty()
 
 
 def test_a_browser_still_opens_if_the_redirect_file_cannot_be_written(
-    tmp_path: Path, told: SimpleQueue[LocalError]
+    tmp_path: Path, notifications: SimpleQueue[LocalError]
 ) -> None:
-    opens_by(tmp_path, 'echo "$1" >opened')
+    write_xdg_open(tmp_path, 'echo "$1" >opened')
     before, home = set(running_threads()), tmp_path / "away" / "home"
     web_ui_launch.show_page(LINK, home)
     for thread in set(running_threads()) - before:
         thread.join()
     assert (tmp_path / "opened").read_text() == "http://127.0.0.1:4480/\n"
-    assert told.empty()
+    assert notifications.empty()
 
 
 @pytest.mark.parametrize("is_logged", [True, False])

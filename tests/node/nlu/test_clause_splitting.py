@@ -140,7 +140,7 @@ def test_the_named_neighbours_offer_is_found_among_a_thousand() -> None:
     assert part.found[0].told.line[:2] == ["buy", "offer:muffins"]
 
 
-def test_a_message_goes_to_the_trade_whose_name_shares_a_word_with_it() -> None:
+def test_a_message_is_sent_to_the_trade_whose_item_it_mentions() -> None:
     two = [
         open_one("trade", "beer bench set", "Bo", "accept decline", 500, at_ms=1),
         open_one("trade", "lemonade", "Bo", AGREED, 400, at_ms=2),

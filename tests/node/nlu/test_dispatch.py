@@ -83,7 +83,7 @@ def test_a_sentence_with_a_value_that_its_command_cannot_take_asks_for_clarifica
         "I am selling my old sofa, tomorrow at 7",
     ],
 )
-def test_an_offer_is_not_mistaken_for_a_postponement(said: str) -> None:
+def test_an_offer_is_not_parsed_as_a_request_to_reschedule_a_trade(said: str) -> None:
     assert meant(said.split(), (), NOW, KnownHere()).line[:1] != ("later",)
 
 

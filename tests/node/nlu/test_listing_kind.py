@@ -58,7 +58,7 @@ def test_a_classified_ad_is_not_mistaken_for_another_command(text: str, kind: st
     assert [listing.reading.do for listing in resolved(text).listings] == [kind]
 
 
-def test_paraben_free_does_not_turn_a_sale_into_a_gift() -> None:
+def test_the_phrase_paraben_free_prompts_a_question_instead_of_making_a_sale_a_gift() -> None:
     assert resolved("sell shampoo, paraben free").question.words == ("paraben free",)
 
 

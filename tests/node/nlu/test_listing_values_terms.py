@@ -19,7 +19,7 @@ def test_a_maximum_duration_in_a_listing_is_parsed_as_the_loan_period(text, plai
     assert listing.sentence == expected.sentence
 
 
-def test_a_tenner_each_is_parsed_as_a_price_and_not_as_a_per_person_limit():
+def test_the_phrase_a_tenner_each_is_parsed_as_a_price_and_not_as_a_per_person_limit():
     (listing,) = resolved("sell 4 kitchen chairs, a tenner each").listings
     assert (listing.sentence.price.minor, listing.sentence.per_person) == (1000, None)
 

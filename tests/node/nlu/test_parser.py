@@ -142,13 +142,13 @@ def test_pairs_are_counted_and_priced_per_pair(said: str) -> None:
     assert found.values["per"] == 1
 
 
-def test_having_an_item_is_not_parsed_as_requesting_it() -> None:
+def test_a_sentence_that_starts_with_i_have_is_not_parsed_as_a_request() -> None:
     for said in ("I have a waffle iron, 3 days", "we have a tent, 2 weeks"):
         found = read(said, NOW)
         assert isinstance(found, Question) or found.do in {"lend", "sell", "give"}
 
 
-def test_a_container_count_is_never_ignored() -> None:
+def test_a_count_of_bottles_is_parsed_as_the_amount_or_prompts_a_question() -> None:
     found = read("apple juice, 3 euro a bottle, we made 45 bottles", NOW)
     assert isinstance(found, Question) or found.values["amount"] == 45
 

@@ -119,5 +119,5 @@ def test_an_ordinary_sentence_may_end_in_four_words_from_the_code_word_list(sent
     assert split_code(sentence, ["old brown kitchen table"])[:2] == (sentence, ())
 
 
-def test_every_pickup_code_word_that_is_also_a_command_name_is_listed_as_such() -> None:
+def test_command_words_includes_every_pickup_code_word_that_is_also_a_command_name() -> None:
     assert {*KNOWN, *ALIASES}.intersection(WORDS) <= COMMAND_WORDS

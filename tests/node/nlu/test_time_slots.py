@@ -40,7 +40,7 @@ def test_time_phrases_are_parsed_into_fields(said: str, fields: dict[str, object
     assert {key: value for key, value in found.fields.items() if key != "day"} == fields
 
 
-def test_half_5_is_ambiguous_in_english() -> None:
+def test_the_time_half_5_is_ambiguous_between_4_30_and_5_30() -> None:
     found = when("tomorrow at half 5", NOW)
     assert found is not None
     assert "4:30" in found.doubt

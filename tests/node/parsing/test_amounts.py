@@ -231,7 +231,9 @@ def test_a_price_can_be_per_amount_per_piece_or_a_total() -> None:
     assert parse_price("4EUR per quart", measure="us").per == TypedAmount(946, ML)
 
 
-def test_a_bare_price_is_per_piece_but_a_total_for_measured_goods() -> None:
+def test_a_price_without_a_unit_is_per_piece_for_counted_goods_and_a_total_for_measured_goods() -> (
+    None
+):
     four = parse_price("4EUR")
     assert four.price(TypedAmount(6, PC)) == Price(400, 1, "EUR")
     assert four.price(TypedAmount(2, SEAT)) == Price(400, 1, "EUR")

@@ -108,7 +108,7 @@ def test_american_dates_have_the_month_first() -> None:
 
 
 @pytest.mark.parametrize(("region", "language"), [(US, "en"), (Region("DE"), "de")])
-def test_hints_forms_and_exports_are_the_same_in_every_locale(
+def test_suggested_commands_form_values_and_exports_use_one_number_format_in_every_locale(
     region: Region, language: str
 ) -> None:
     export = ExportFormatter()

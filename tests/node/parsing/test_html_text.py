@@ -40,5 +40,7 @@ def test_truncation_never_separates_a_letter_from_its_combining_marks() -> None:
         ("Home &amp; Garden > Tools", "home-garden/tools"),
     ],
 )
-def test_a_category_keeps_vowel_signs_and_joiners(written: str, category: str) -> None:
+def test_a_category_keeps_combining_vowel_marks_and_zero_width_non_joiners(
+    written: str, category: str
+) -> None:
     assert category_of(written) == category

@@ -17,7 +17,9 @@ def ms(*day: int) -> int:
     return round(datetime(*day, tzinfo=UTC).timestamp() * 1000)  # type: ignore[arg-type]  # a date
 
 
-def said(text: str, *, is_named: bool = True) -> tuple[str, dict[str, Any], dict[str, Any]]:
+def parse_description(
+    text: str, *, is_named: bool = True
+) -> tuple[str, dict[str, Any], dict[str, Any]]:
     found = read_said_thing(text, NOW_MS, UTC, "EUR", is_named=is_named)
     return found.rest, found.product, found.notes
 
@@ -31,7 +33,7 @@ def said(text: str, *, is_named: bool = True) -> tuple[str, dict[str, Any], dict
     ],
 )
 def test_serial_number_expiry_storage_location_and_price_are_split_from_the_name(text: str) -> None:
-    name, product, notes = said(text)
+    name, product, notes = parse_description(text)
     assert name == "brake fluid 946 ml"
     assert product == {"best_before_ms": ms(2027, 4, 1) - 1, "serial": "L7"}
     assert notes == {"place": ["cellar", "shelf 2"], "paid_minor": 1800, "currency": "EUR"}
@@ -43,7 +45,7 @@ def test_serial_number_expiry_storage_location_and_price_are_split_from_the_name
 def test_a_location_word_inside_an_item_name_is_not_parsed_as_its_storage_location(
     name: str,
 ) -> None:
-    assert said(name) == (name, {}, {})
+    assert parse_description(name) == (name, {}, {})
 
 
 @pytest.mark.parametrize(
@@ -58,14 +60,14 @@ def test_a_location_word_inside_an_item_name_is_not_parsed_as_its_storage_locati
 def test_a_parsed_storage_location_keeps_position_words_like_top_and_bottom(
     text: str, place: list[str]
 ) -> None:
-    name, _, notes = said(text)
+    name, _, notes = parse_description(text)
     assert name in {"tyres", "Reifen"}
     assert notes["place"] == place
 
 
 def test_a_barcode_is_recognised_without_a_keyword() -> None:
-    assert said("pens 4006381333931") == ("pens", {"gtin": "4006381333931"}, {})
-    assert said("pens 4006381333932") == ("pens 4006381333932", {}, {})
+    assert parse_description("pens 4006381333931") == ("pens", {"gtin": "4006381333931"}, {})
+    assert parse_description("pens 4006381333932") == ("pens 4006381333932", {}, {})
 
 
 def test_a_clause_without_a_number_after_the_name_becomes_a_note() -> None:
@@ -77,7 +79,9 @@ def test_a_clause_without_a_number_after_the_name_becomes_a_note() -> None:
 
 
 def test_a_warranty_runs_from_the_purchase_date() -> None:
-    name, product, notes = said("drill, 2 years warranty, bought in 2025 at Gamma for 80 euro")
+    name, product, notes = parse_description(
+        "drill, 2 years warranty, bought in 2025 at Gamma for 80 euro"
+    )
     assert (name, product) == ("drill", {"warranty_until_ms": ms(2027, 1, 1)})
     assert notes == {
         "bought_ms": ms(2025, 1, 1),
@@ -88,18 +92,24 @@ def test_a_warranty_runs_from_the_purchase_date() -> None:
 
 
 def test_an_update_to_a_known_item_needs_no_name() -> None:
-    assert said("the attic", is_named=False) == ("", {}, {"place": ["attic"]})
-    assert said("weighs 14 kg", is_named=False) == ("", {"grams": 14_000}, {})
+    assert parse_description("the attic", is_named=False) == ("", {}, {"place": ["attic"]})
+    assert parse_description("weighs 14 kg", is_named=False) == ("", {"grams": 14_000}, {})
     with pytest.raises(UsageError, match="not a valid weight"):
-        said("weighs 14 litres")
+        parse_description("weighs 14 litres")
 
 
 def test_german_descriptions_are_parsed_too() -> None:
-    name, product, notes = said("Fahrrad, Seriennummer 77, im Keller, gekauft für 300 Euro")
+    name, product, notes = parse_description(
+        "Fahrrad, Seriennummer 77, im Keller, gekauft für 300 Euro"
+    )
     assert (name, product["serial"], notes["place"]) == ("Fahrrad", "77", ["Keller"])
     assert notes["paid_minor"] == 30_000
 
 
 def test_a_best_before_date_without_a_year_is_the_next_one_unless_it_just_passed() -> None:
-    assert said("jam, best before 20 January")[1] == {"best_before_ms": ms(2027, 1, 21) - 1}
-    assert said("milk, best before 30 May")[1] == {"best_before_ms": ms(2026, 5, 31) - 1}
+    assert parse_description("jam, best before 20 January")[1] == {
+        "best_before_ms": ms(2027, 1, 21) - 1
+    }
+    assert parse_description("milk, best before 30 May")[1] == {
+        "best_before_ms": ms(2026, 5, 31) - 1
+    }

@@ -240,7 +240,9 @@ def test_a_price_is_found_anywhere_in_the_sentence(text: str, price: str, name: 
         ("5 kg potatoes, 2 euro", "potatoes"),
     ],
 )
-def test_the_published_name_mentions_crates_but_not_jars_or_weights(words: str, name: str) -> None:
+def test_the_published_name_includes_crates_as_a_container_but_omits_jars_and_weights(
+    words: str, name: str
+) -> None:
     said = read_sentence(words, NOW, TZ, "EUR")
     assert name_for_all(said, said.amount) == name
 
@@ -250,6 +252,6 @@ def test_a_weight_is_not_a_piece_count() -> None:
     assert (said.name, said.amount.value) == ("500 g honey", 1)
 
 
-def test_for_sale_is_not_part_of_the_name() -> None:
+def test_the_phrase_for_sale_is_removed_from_the_item_name() -> None:
     said = read_sentence("rain barrel for sale, 200 litres, 30 euros", NOW, TZ, "EUR")
     assert said.name == "rain barrel, 200 litres"

@@ -194,7 +194,7 @@ def test_an_ambiguous_size_is_not_parsed_as_a_container_size(text: str) -> None:
         ("lamp, new, 80 euro, for 30 euro", "lamp, new, 80 euro", 3000),
     ],
 )
-def test_an_amount_in_a_separate_clause_after_the_word_new_is_the_asking_price(
+def test_the_word_new_in_an_earlier_clause_does_not_hide_the_asking_price(
     text: str, name: str, minor: int
 ) -> None:
     sentence = read(text)

@@ -27,7 +27,7 @@ TZ = ZoneInfo("Europe/Amsterdam")
 NOW = to_ms(datetime(2026, 12, 21, 10, tzinfo=TZ))
 
 
-def shown(text: str) -> str:
+def parse_and_format(text: str) -> str:
     return show_until(parse_until(text, NOW, TZ), TZ)
 
 
@@ -114,8 +114,8 @@ def shown(text: str) -> str:
     ],
 )
 def test_colloquial_times_are_parsed(text: str, expected: str) -> None:
-    assert shown(text) == expected
-    assert shown(text.upper()) == expected
+    assert parse_and_format(text) == expected
+    assert parse_and_format(text.upper()) == expected
 
 
 @pytest.mark.parametrize(
@@ -185,7 +185,7 @@ def test_an_ambiguous_date_raises_an_error_that_offers_both_interpretations(
 def test_context_decides_between_day_first_and_month_first() -> None:
     assert show_until(parse_until("12/11/2027", NOW, TZ, month_first=True), TZ) == "2027-12-11"
     assert show_until(parse_until("12/11/2027", NOW, TZ, month_first=False), TZ) == "2027-11-12"
-    assert shown("12-11-2027") == shown("12.11.2027") == "2027-11-12"
+    assert parse_and_format("12-11-2027") == parse_and_format("12.11.2027") == "2027-11-12"
     earlier = to_ms(datetime(2026, 11, 22, tzinfo=TZ))
     assert show_until(parse_until("12/11/2026", earlier, TZ), TZ) == "2026-12-11"
 

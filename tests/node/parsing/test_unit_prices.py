@@ -41,7 +41,7 @@ def test_a_price_per_unit_gives_an_exact_total(
         assert price.total_minor(value_in(parse_amount(order, "us"), amount.unit), 0) == total
 
 
-def test_only_an_offer_that_is_sold_by_the_metre_changes_to_millimetres() -> None:
+def test_only_offers_sold_by_the_metre_are_converted_to_millimetres() -> None:
     price = {"minor": 100, "per_amount": 1, "currency": "EUR"}
     lot = {"side": "offer", "unit": "MTR", "amount": 20, "minimum": 2, "price": price}
     assert cut_to_length(lot) == lot | {

@@ -25,7 +25,7 @@ AMOUNTS = [
 
 
 @pytest.mark.parametrize(("text", "value", "unit"), AMOUNTS)
-def test_sentences_options_and_the_tagger_parse_an_amount_alike(
+def test_an_amount_parses_the_same_in_a_cli_option_a_sentence_and_a_tagged_slot(
     text: str, value: int, unit: Unit
 ) -> None:
     expected = TypedAmount(value, unit)
@@ -63,7 +63,7 @@ def test_with_a_price_per_metre_the_longest_length_in_the_text_is_the_amount() -
     assert (amount, name.strip(" ,\n")) == ((20, M), "4 mm rope")
 
 
-def test_a_size_is_recognised_in_a_name() -> None:
+def test_a_size_in_a_product_name_is_recognised_in_any_spelling_of_its_unit() -> None:
     assert is_size_in("6 ft ladder", parse_amount("6 feet"))
     assert not is_size_in("6 ft ladder", parse_amount("8 ft"))
 

@@ -54,14 +54,14 @@ class Town:
         self.smith.genesis()
         self.smith.say(200, refs=(ITEM,))
         self.smith.say(70, refs=(ITEM,))
-        self.hold(self.deal.taker.chain, self.deal.listers[0].chain)
+        self.store_chains(self.deal.taker.chain, self.deal.listers[0].chain)
         for author in (self.phone, self.laptop, self.smith):
-            self.hold([record.entry for record in author.records], author.records)
+            self.store_chains([record.entry for record in author.records], author.records)
 
     def run(self, *words: str) -> int:
         return run(["--home", str(self.path), *words])
 
-    def hold(self, *chains: Iterable[Any]) -> None:
+    def store_chains(self, *chains: Iterable[Any]) -> None:
         """Store the given chains in this data directory's ledger."""
         store = SqliteStore.open(Home.open(self.path).database_path)
         try:
@@ -76,7 +76,7 @@ class Town:
     def cheat(self) -> None:
         """Have the seller release stock that it had already committed and handed over."""
         self.deal.release(1)
-        self.hold(self.deal.listers[0].chain)
+        self.store_chains(self.deal.listers[0].chain)
 
 
 @pytest.fixture
@@ -86,13 +86,13 @@ def town(tmp_path: Path, capsys: Capture) -> Town:
     return made
 
 
-def said(capsys: Capture) -> Any:
+def json_output(capsys: Capture) -> Any:
     return json.loads(capsys.readouterr().out)
 
 
 def test_the_json_output_of_audit_has_the_documented_keys(town: Town, capsys: Capture) -> None:
     assert town.run("audit", "--json") == 0
-    told = said(capsys)
+    told = json_output(capsys)
     assert set(told) >= KEYS
     documented = read_page("command-output.md")
     assert [key for key in told if f"`{key}`" not in documented] == []
@@ -107,7 +107,7 @@ def test_a_large_ledger_is_audited_by_several_processes_with_the_same_result(
     town: Town, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     town.cheat()
-    code, alone = town.run("audit", "--json"), said(capsys)
+    code, alone = town.run("audit", "--json"), json_output(capsys)
     started: list[int] = []
 
     def counted(
@@ -119,7 +119,7 @@ def test_a_large_ledger_is_audited_by_several_processes_with_the_same_result(
     monkeypatch.setattr("passby.node.features.audit.commands.AUDIT_SHARE_MIN", 1)
     monkeypatch.setattr("os.cpu_count", lambda: 2)
     monkeypatch.setattr(audit_processes_module, "audit_processes", counted)
-    assert (town.run("audit", "--all", "--json"), said(capsys)) == (code, alone)
+    assert (town.run("audit", "--all", "--json"), json_output(capsys)) == (code, alone)
     assert started == [2]
 
 
@@ -136,16 +136,16 @@ def test_the_text_report_summarises_what_was_checked(town: Town, capsys: Capture
 def test_an_author_is_found_by_name_or_by_key(town: Town, capsys: Capture, text: str) -> None:
     lone = Person("Lone")
     author = lone.device("phone")
-    town.hold(author.records)
+    town.store_chains(author.records)
     wanted = {"key": author.public.hex()[:9]}.get(text, "LONE")
     assert town.run("audit", "--author", wanted, "--json") == 0
-    assert said(capsys)["subject"] == author.public.hex()
+    assert json_output(capsys)["subject"] == author.public.hex()
 
 
 def test_an_author_is_found_by_its_latest_name(town: Town, capsys: Capture) -> None:
     first = town.smith.records[0].entry.id
     town.smith.say(EntryType.NAME, encode_payload(Named("Joan")), refs=(first,))
-    town.hold([], [town.smith.records[-1]])
+    town.store_chains([], [town.smith.records[-1]])
     town.run("audit", "--author", "joan", "--json")
     assert json.loads(capsys.readouterr().out)["subject"] == town.smith.public.hex()
 
@@ -162,22 +162,22 @@ def test_the_trade_option_accepts_the_id_of_any_ledger_entry_of_the_trade(
 ) -> None:
     for entry in (town.deal.propose, town.deal.reserves[1], town.deal.handovers[1]):
         assert town.run("audit", "--trade", entry.id.hex()[:10], "--json") == 0
-        told = said(capsys)
+        told = json_output(capsys)
         assert told["subject"] == town.deal.propose.id.hex()
         assert (told["chains"], told["trades"]) == (2, 1)
 
 
 def test_an_item_audit_covers_its_entries_and_their_chains(town: Town, capsys: Capture) -> None:
     assert town.run("audit", "--item", ITEM.hex(), "--json") == 0
-    told = said(capsys)
+    told = json_output(capsys)
     assert (told["named"], told["chains"], told["subject"]) == (2, 1, ITEM.hex())
     offer = town.deal.offers[0].id.hex()
     assert town.run("audit", "--item", offer[:8], "--json") == 0
-    told = said(capsys)
+    told = json_output(capsys)
     # The offer, its proposal and its reservation.
     assert (told["named"], told["chains"]) == (3, 2)
     assert town.run("audit", "--item", "ab" * 32, "--json") == 3
-    assert said(capsys)["findings"][0]["text"] == "no stored entry refers to this item"
+    assert json_output(capsys)["findings"][0]["text"] == "no stored entry refers to this item"
 
 
 @pytest.mark.parametrize(
@@ -214,22 +214,23 @@ def test_a_quiet_audit_reports_its_result_only_through_the_exit_code(
     assert (shown.out, shown.err) == ("", "")
 
 
-def test_audit_reports_incomplete_if_the_own_chain_is_behind_the_rollback_guard(
+def test_audit_reports_incomplete_if_the_devices_own_chain_has_lost_its_latest_entries(
     town: Town, capsys: Capture
 ) -> None:
+    """The rollback guard file records how many entries this device has written."""
     home = Home.open(town.path)
     own = home.ledger_key().public
     guard = RollbackGuard(town.path / "head.guard", machine_id())
     guard.write(Head(7, b"h" * 32, 0))
     guard.close()
     assert town.run("audit", "--json") == 3
-    (finding,) = said(capsys)["findings"]
+    (finding,) = json_output(capsys)["findings"]
     assert finding["text"] == "this device's chain ends at entry 0, but 7 entries were written"
     assert (finding["severity"], finding["author"]) == ("incomplete", own.hex())
     assert town.run("audit", "--author", town.smith.public.hex()) == 0
     capsys.readouterr()
     assert town.run("doctor", "--json") == 1
-    checks = {check["name"]: check for check in said(capsys)["checks"]}
+    checks = {check["name"]: check for check in json_output(capsys)["checks"]}
     assert (checks["database"]["ok"], checks["database"]["detail"]) == (False, finding["text"])
     assert "from your peers" in checks["database"]["mend"]
     assert town.run("doctor", "--mend") == 0
@@ -317,7 +318,7 @@ def test_auditing_a_bundle_gives_the_usual_exit_codes_without_a_data_directory(
     assert town.run("proof", trade, "--out", str(proven)) == 0
     other = Town(tmp_path / "other")
     half = Deal.between(Party("ben again"), [Party("carl")])
-    other.hold(half.taker.chain)
+    other.store_chains(half.taker.chain)
     prove_half = ("proof", half.propose.id.hex(), "--out", str(lacking))
     assert (other.run(*prove_half), lacking.exists()) == (4, False)
     assert "would not verify" in capsys.readouterr().err
@@ -330,7 +331,7 @@ def test_auditing_a_bundle_gives_the_usual_exit_codes_without_a_data_directory(
     for path in (clean, proven, torn, lacking, tmp_path / "none"):
         codes.append(run(["audit", "--bundle", str(path), "--json"]))
         if codes[-1] in (0, 1, 3):
-            told = said(capsys)
+            told = json_output(capsys)
             assert (told["scope"], told["exit"]) == ("bundle", codes[-1])
             assert set(told) >= KEYS
     assert codes == [0, 1, 2, 3, 74]

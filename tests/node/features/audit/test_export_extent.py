@@ -41,7 +41,7 @@ def test_the_missing_entries_are_counted_and_located(
     assert "may be missing" in passby(capsys, "ledger", "heads", "--from", path)[1]
 
 
-def test_a_complete_export_does_not_hide_the_truncation_of_a_later_one(
+def test_a_truncated_export_is_detected_even_if_appended_to_a_complete_export(
     tmp_path: Path, capsys: Capture, lines: Lines
 ) -> None:
     market = Market()

@@ -95,7 +95,9 @@ def town() -> MemoryStore:
     return store
 
 
-def drawn(store: MemoryStore | SqliteStore) -> tuple[Report, DiagramSelection, DiagramLayout]:
+def audit_and_lay_out(
+    store: MemoryStore | SqliteStore,
+) -> tuple[Report, DiagramSelection, DiagramLayout]:
     report = audit(store, LATER)
     traced = trace_store(store, report)
     return report, traced, lay_out(traced)
@@ -136,7 +138,7 @@ def test_a_trade_is_drawn_with_a_link_for_each_cross_chain_reference() -> None:
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     deal.handover(1)
     hold(store, deal.taker.chain, deal.listers[0].chain)
-    _, _, picture = drawn(store)
+    _, _, picture = audit_and_lay_out(store)
     check(picture)
     ids = {mark.point.id: number for number, mark in enumerate(picture.marks) if mark.point}
     authors = {entry.id: entry.author for entry in (*deal.taker.chain, *deal.listers[0].chain)}
@@ -159,7 +161,7 @@ def test_the_chain_of_a_proven_cheater_is_drawn_first_and_next_to_its_trade_part
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     deal.reserve(1)
     hold(store, deal.taker.chain, deal.listers[0].chain)
-    report, traced, picture = drawn(store)
+    report, traced, picture = audit_and_lay_out(store)
     assert report.exit_code == 1
     authors = [trace.author for trace in traced.traces]
     assert authors[:2] == [deal.listers[0].public, deal.taker.public]
@@ -170,7 +172,7 @@ def test_the_chain_of_a_proven_cheater_is_drawn_first_and_next_to_its_trade_part
 
 
 def test_open_and_resolved_forks_are_drawn_as_branches() -> None:
-    report, _, picture = drawn(town())
+    report, _, picture = audit_and_lay_out(town())
     strays = [mark for mark in picture.marks if mark.kind is DrawnMarkKind.STRAY]
     assert [mark.from_seq for mark in strays] == [3, 3]
     severities = {report.findings[0].severity}
@@ -184,7 +186,7 @@ def test_open_and_resolved_forks_are_drawn_as_branches() -> None:
 
 
 def test_revocations_resolved_forks_and_entries_after_a_revocation_are_drawn() -> None:
-    _, traced, picture = drawn(town())
+    _, traced, picture = audit_and_lay_out(town())
     drawing = Drawing(picture, traced.findings)
     shown = "".join(drawing.strip(strip) for strip in picture.strips)
     assert shown.count('class="seal"') == 1
@@ -222,7 +224,7 @@ def test_missing_damaged_and_pruned_entries_are_drawn_differently(tmp_path: Path
 
 def test_a_finding_is_marked_at_its_position_in_the_chain() -> None:
     store = town()
-    report, traced, picture = drawn(store)
+    report, traced, picture = audit_and_lay_out(store)
     for number, finding in enumerate(traced.findings, 1):
         marked = [mark for mark in picture.marks if number in mark.findings]
         assert marked, finding
@@ -319,7 +321,7 @@ def test_chains_that_do_not_fit_in_the_diagram_are_only_counted() -> None:
     store = MemoryStore()
     for number in range(PICTURE_LANES_MAX + 5):
         hold(store, Person(f"p{number}").device("phone").records)
-    report, traced, picture = drawn(store)
+    report, traced, picture = audit_and_lay_out(store)
     check(picture)
     assert traced.undrawn == 5
     assert "5 more chains" in page(report, traced, about="all", now_ms=LATER)
@@ -386,7 +388,7 @@ class Outline(HTMLParser):
 
 
 def test_the_page_is_well_formed_and_self_contained() -> None:
-    report, traced, _ = drawn(town())
+    report, traced, _ = audit_and_lay_out(town())
     text = page(report, traced, about="everything held", now_ms=LATER)
     outline = Outline(text)
     assert outline.tags.isdisjoint({"script", "link", "img", "iframe", "object", "base", "form"})
@@ -399,7 +401,7 @@ def test_the_page_is_well_formed_and_self_contained() -> None:
 
 def test_the_page_states_the_verdict_and_the_exit_code() -> None:
     store = town()
-    report, traced, _ = drawn(store)
+    report, traced, _ = audit_and_lay_out(store)
     text = page(report, traced, about="everything held", now_ms=LATER)
     assert "Misbehaviour is proven" in text
     assert "Exit code 1." in text
@@ -407,7 +409,7 @@ def test_the_page_states_the_verdict_and_the_exit_code() -> None:
 
 
 def test_every_diagram_has_a_title_a_description_and_an_equivalent_table() -> None:
-    report, traced, picture = drawn(town())
+    report, traced, picture = audit_and_lay_out(town())
     text = page(report, traced, about="all", now_ms=LATER)
     strips = len(picture.strips)
     assert text.count('role="img"') == text.count("<desc") == strips
@@ -430,7 +432,7 @@ def test_the_same_ledger_gives_the_same_page(tmp_path: Path) -> None:
 
 
 def test_an_empty_ledger_gets_a_valid_html_report() -> None:
-    report, traced, picture = drawn(MemoryStore())
+    report, traced, picture = audit_and_lay_out(MemoryStore())
     assert picture.marks == ()
     text = page(report, traced, about="all", now_ms=LATER)
     Outline(text)

@@ -21,7 +21,7 @@ from passby.protocol.entry import Record
 pytestmark = pytest.mark.slow
 
 
-def hold(store: SqliteStore, records: Sequence[Record]) -> None:
+def store_records(store: SqliteStore, records: Sequence[Record]) -> None:
     store.commit([admit(store.view(records), records, SignatureCheck.RUNS)], durable=False)
 
 
@@ -33,13 +33,13 @@ def test_parallel_and_serial_audits_agree_while_a_node_writes(tmp_path: Path) ->
     path = tmp_path / "ledger.db"
     with closing(SqliteStore(path)) as store, closing(SqliteReader.open(path)) as reader:
         for author in authors:
-            hold(store, author.records)
-        hold(store, [authors[3].fork(2).note()])
+            store_records(store, author.records)
+        store_records(store, [authors[3].fork(2).note()])
         alone = audit(reader, NOW_MS)
         assert {Severity.PROVEN} <= {finding.severity for finding in alone.findings}
         with audit_processes(path, 2) as processes:
             replayed = processes.replay(reader, signatures=False)
-            hold(store, [authors[0].note()])
+            store_records(store, [authors[0].note()])
             assert audit(reader, NOW_MS, replayed=replayed) == alone
             reader.let_go()
             assert audit(reader, NOW_MS).verified == alone.verified + 1

@@ -36,7 +36,7 @@ def bring(store: Store, records: list[Record], check: SignatureCheck = Signature
     store.commit([admit(store.view(records), records, check)], durable=False)
 
 
-def held(*parties: Party | Author, store: Store | None = None) -> Store:
+def store_with(*parties: Party | Author, store: Store | None = None) -> Store:
     """Return a store that contains each party's chain."""
     store = store or MemoryStore()
     for party in parties:
@@ -45,13 +45,13 @@ def held(*parties: Party | Author, store: Store | None = None) -> Store:
     return store
 
 
-def made(store: Store, about: BundleSubject, subject: bytes) -> bytes:
+def encoded_bundle(store: Store, about: BundleSubject, subject: bytes) -> bytes:
     return encode_bundle(gather(store, about, subject))
 
 
-def checked(store: Store, about: BundleSubject, subject: bytes) -> VerifiedBundle:
+def verified_bundle(store: Store, about: BundleSubject, subject: bytes) -> VerifiedBundle:
     """Build a bundle, round-trip it through its encoding, and verify it."""
-    data = made(store, about, subject)
+    data = encoded_bundle(store, about, subject)
     bundle = decode_bundle(data)
     assert encode_bundle(bundle) == data
     assert (bundle.about, bundle.subject) == (about, subject)
@@ -72,7 +72,7 @@ def shop() -> tuple[Author, Record]:
     return anna, lot
 
 
-def deal() -> Deal:
+def agreed_trade() -> Deal:
     return Deal.between(Party("ben"), [Party("anna")]).agree()
 
 
@@ -88,9 +88,9 @@ def test_a_listing_bundle_spans_from_the_offer_to_its_last_entry(
     tmp_path: Path, sqlite: bool
 ) -> None:
     anna, lot = shop()
-    store = held(anna, store=SqliteStore.open(tmp_path / "db") if sqlite else None)
+    store = store_with(anna, store=SqliteStore.open(tmp_path / "db") if sqlite else None)
     try:
-        shown = checked(store, BundleSubject.LOT, lot.entry.id)
+        shown = verified_bundle(store, BundleSubject.LOT, lot.entry.id)
         assert shown.lots == (store.lot(lot.entry.id),)
     finally:
         store.close()
@@ -101,7 +101,7 @@ def test_a_listing_bundle_spans_from_the_offer_to_its_last_entry(
 
 def test_a_bundle_for_one_entry_includes_its_payload_and_the_chains_first_entry() -> None:
     anna, _ = shop()
-    shown = checked(held(anna), BundleSubject.ENTRY, anna.records[4].entry.id)
+    shown = verified_bundle(store_with(anna), BundleSubject.ENTRY, anna.records[4].entry.id)
     records = [record for run in shown.bundle.runs for record in run]
     assert [record.entry.seq for record in records] == [1, 5]
     assert records[1].payload == b"\x80"
@@ -110,9 +110,9 @@ def test_a_bundle_for_one_entry_includes_its_payload_and_the_chains_first_entry(
 
 def test_an_erased_payload_is_counted_and_the_bundle_stays_clean() -> None:
     anna, _ = shop()
-    store = held(anna)
+    store = store_with(anna)
     assert store.erase_payload(anna.records[4].entry.id)
-    shown = checked(store, BundleSubject.ENTRY, anna.records[4].entry.id)
+    shown = verified_bundle(store, BundleSubject.ENTRY, anna.records[4].entry.id)
     assert shown.report.erased == 1
     assert shown.report.exit_code is AuditExit.CLEAN
 
@@ -121,7 +121,7 @@ def test_the_bundle_for_a_batch_verified_entry_includes_the_entries_that_authent
     anna, _ = shop()
     store = MemoryStore()
     bring(store, anna.records, SignatureCheck.RUNS)
-    shown = checked(store, BundleSubject.ENTRY, anna.records[4].entry.id)
+    shown = verified_bundle(store, BundleSubject.ENTRY, anna.records[4].entry.id)
     assert [[record.entry.seq for record in run] for run in shown.bundle.runs] == [
         list(range(1, 9))
     ]
@@ -129,8 +129,8 @@ def test_the_bundle_for_a_batch_verified_entry_includes_the_entries_that_authent
 
 
 def test_a_trade_bundle_has_its_offers_and_its_state() -> None:
-    agreed = deal()
-    shown = checked(held(*parties(agreed)), BundleSubject.TRADE, agreed.propose.id)
+    agreed = agreed_trade()
+    shown = verified_bundle(store_with(*parties(agreed)), BundleSubject.TRADE, agreed.propose.id)
     assert shown.state is TradeState.CONFIRMED
     assert shown.report.exit_code is AuditExit.CLEAN
     assert shown.report.trades == 1
@@ -138,41 +138,41 @@ def test_a_trade_bundle_has_its_offers_and_its_state() -> None:
     assert ids >= {entry.id for entry in agreed.entries}
 
 
-def test_a_trade_whose_offer_is_not_stored_is_incomplete() -> None:
-    agreed = deal()
-    shown = checked(held(agreed.taker), BundleSubject.TRADE, agreed.propose.id)
+def test_a_trade_bundle_audits_as_incomplete_if_the_trades_offer_is_not_stored() -> None:
+    agreed = agreed_trade()
+    shown = verified_bundle(store_with(agreed.taker), BundleSubject.TRADE, agreed.propose.id)
     assert shown.report.exit_code is AuditExit.INCOMPLETE
     assert shown.report.missing == 1
 
 
-def test_a_trade_bundle_proves_a_breach_of_the_trade() -> None:
-    broken = deal()
+def test_a_trade_bundle_proves_that_the_seller_released_stock_after_committing_it() -> None:
+    broken = agreed_trade()
     broken.release(1)
-    store = held(*parties(broken))
-    shown = checked(store, BundleSubject.TRADE, broken.propose.id)
+    store = store_with(*parties(broken))
+    shown = verified_bundle(store, BundleSubject.TRADE, broken.propose.id)
     assert shown.report.exit_code is AuditExit.PROVEN
     assert [finding.text for finding in shown.report.findings] == ["released after commit"]
 
 
 def test_the_bundle_for_a_returned_trade_includes_the_entry_that_restocks_the_item() -> None:
-    back = deal()
+    back = agreed_trade()
     back.handover(1)
     returned = back.give_back(1)
     back.adjust(1, 473, returned.id)
-    shown = checked(held(*parties(back)), BundleSubject.TRADE, back.propose.id)
+    shown = verified_bundle(store_with(*parties(back)), BundleSubject.TRADE, back.propose.id)
     assert shown.state is TradeState.RETURNED
     ids = {record.entry.id for run in shown.bundle.runs for record in run}
     assert back.entries[-1].id in ids
 
 
 def test_an_author_bundle_includes_every_proof_of_misbehaviour() -> None:
-    broken = deal()
+    broken = agreed_trade()
     broken.release(1)
     anna = broken.listers[0]
     fork = Party("anna")
-    store = held(*parties(broken))
+    store = store_with(*parties(broken))
     bring(store, [Record(fork.chain[0]), Record(fork.write(200))])
-    shown = checked(store, BundleSubject.AUTHOR, anna.public)
+    shown = verified_bundle(store, BundleSubject.AUTHOR, anna.public)
     assert {(at.author, at.kind) for at in shown.proven} == {
         (anna.public, ProofKind.FORK),
         (anna.public, ProofKind.TRADE),
@@ -184,14 +184,14 @@ def test_the_bundle_for_an_oversold_listing_includes_the_fraud_proof_against_its
     anna, lot = shop()
     anna.adjust(lot, 1)
     replace_stock(anna, -1, remaining=99)
-    shown = checked(held(anna), BundleSubject.LOT, lot.entry.id)
+    shown = verified_bundle(store_with(anna), BundleSubject.LOT, lot.entry.id)
     assert [at.kind for at in shown.proven] == [ProofKind.STOCK]
     assert shown.report.exit_code is AuditExit.PROVEN
 
 
 def test_a_bundle_for_an_unknown_subject_is_refused() -> None:
     anna, lot = shop()
-    store = held(anna)
+    store = store_with(anna)
     cases = [
         (BundleSubject.AUTHOR, anna.public),
         (BundleSubject.ENTRY, bytes(32)),
@@ -205,7 +205,7 @@ def test_a_bundle_for_an_unknown_subject_is_refused() -> None:
 
 def test_building_a_bundle_fails_if_an_entry_of_the_listing_is_missing() -> None:
     anna, lot = shop()
-    store = held(anna)
+    store = store_with(anna)
 
     class Holed:
         def __getattr__(self, name: str) -> object:
@@ -221,7 +221,7 @@ def test_building_a_bundle_fails_if_an_entry_of_the_listing_is_missing() -> None
 # --- invalid bundles ---------------------------------------------------------------------
 
 
-def sealed(content: bytes) -> bytes:
+def with_hash(content: bytes) -> bytes:
     """Append a valid trailing hash, as a forger would."""
     return content + hashlib.sha256(content).digest()
 
@@ -239,14 +239,14 @@ def samples() -> dict[str, bytes]:
         author.genesis()
     anna.note()
     other.note(None)
-    liar = held(anna, other)
-    broken = deal()
+    liar = store_with(anna, other)
+    broken = agreed_trade()
     broken.release(1)
-    store = held(*parties(broken))
+    store = store_with(*parties(broken))
     return {
-        "lot": made(runs, BundleSubject.LOT, lot.entry.id),
-        "fork": made(liar, BundleSubject.AUTHOR, anna.public),
-        "breach of a trade": made(store, BundleSubject.AUTHOR, broken.listers[0].public),
+        "lot": encoded_bundle(runs, BundleSubject.LOT, lot.entry.id),
+        "fork": encoded_bundle(liar, BundleSubject.AUTHOR, anna.public),
+        "breach of a trade": encoded_bundle(store, BundleSubject.AUTHOR, broken.listers[0].public),
     }
 
 
@@ -267,16 +267,17 @@ def test_every_flipped_bit_of_a_file_is_refused(name: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", list(SAMPLES))
-def test_a_flipped_bit_outside_the_subject_type_is_refused_despite_a_recomputed_hash(
+def test_a_flipped_bit_in_a_bundle_is_detected_even_if_the_hash_is_recomputed(
     name: str,
 ) -> None:
+    """The exception is the byte that holds the subject type, which is not authenticated."""
     data = SAMPLES[name][:-HASH_BYTES]
     for at in range(len(data)):
         for bit in range(8):
             changed = bytearray(data)
             changed[at] ^= 1 << bit
             try:
-                shown = check_bundle(sealed(bytes(changed)), T0)
+                shown = check_bundle(with_hash(bytes(changed)), T0)
             except RemoteError:
                 continue
             # The subject type is not authenticated, but the contents are unchanged.
@@ -295,19 +296,19 @@ def test_a_truncated_file_or_one_with_trailing_bytes_is_refused(name: str) -> No
             check_bundle(data[:end], T0)
     for end in range(len(content)):
         with pytest.raises(RemoteError):
-            check_bundle(sealed(content[:end]), T0)
+            check_bundle(with_hash(content[:end]), T0)
     for more in (b"\x00", b"\x01", content):
         with pytest.raises(RemoteError):
             check_bundle(data + more, T0)
         with pytest.raises(RemoteError):
-            check_bundle(sealed(content + more), T0)
+            check_bundle(with_hash(content + more), T0)
 
 
 def swapped(bundle: Bundle) -> Bundle:
     return msgspec.structs.replace(bundle, runs=tuple(reversed(bundle.runs)))
 
 
-def twice(bundle: Bundle) -> Bundle:
+def with_repeated_run(bundle: Bundle) -> Bundle:
     return msgspec.structs.replace(bundle, runs=bundle.runs + bundle.runs[-1:])
 
 
@@ -317,7 +318,7 @@ def shuffled(bundle: Bundle) -> Bundle:
     return msgspec.structs.replace(bundle, runs=runs)
 
 
-def hollow(bundle: Bundle) -> Bundle:
+def with_missing_entry(bundle: Bundle) -> Bundle:
     run = max(bundle.runs, key=len)
     runs = tuple((run[0], *run[2:]) if at is run else at for at in bundle.runs)
     return msgspec.structs.replace(bundle, runs=runs)
@@ -333,11 +334,13 @@ def about_another(bundle: Bundle) -> Bundle:
     return msgspec.structs.replace(bundle, subject=bytes(32))
 
 
-@pytest.mark.parametrize("change", [swapped, twice, shuffled, hollow, shortened, about_another])
+@pytest.mark.parametrize(
+    "change", [swapped, with_repeated_run, shuffled, with_missing_entry, shortened, about_another]
+)
 def test_reordered_or_omitted_entries_are_refused(
     change: Callable[[Bundle], Bundle],
 ) -> None:
-    agreed = deal()
+    agreed = agreed_trade()
     store = MemoryStore()
     for party in parties(agreed):
         bring(store, [Record(entry) for entry in party.chain], SignatureCheck.RUNS)
@@ -348,10 +351,10 @@ def test_reordered_or_omitted_entries_are_refused(
         check_bundle(encode_bundle(change(bundle)), T0)
 
 
-def test_omitting_entries_from_a_bundle_is_detected_only_for_the_offer_or_a_stock_gap() -> None:
+def test_a_bundle_audit_detects_only_an_omitted_offer_or_a_gap_between_stock_changes() -> None:
     anna, lot = shop()
     anna.adjust(lot, 1)
-    bundle = gather(held(anna), BundleSubject.LOT, lot.entry.id)
+    bundle = gather(store_with(anna), BundleSubject.LOT, lot.entry.id)
     genesis, offer, middle, last = bundle.runs
 
     def severities_without(missing: tuple[Record, ...]) -> list[Severity]:
@@ -362,7 +365,7 @@ def test_omitting_entries_from_a_bundle_is_detected_only_for_the_offer_or_a_stoc
     with pytest.raises(RemoteError, match="does not contain its subject"):
         severities_without(offer)
     assert severities_without(middle) == [Severity.INCOMPLETE]
-    # Neither of these leaves a gap between two stock changes.
+    # Omitting the first or the last entry leaves no gap between two stock changes.
     assert severities_without(genesis) == []
     assert severities_without(last) == []
 
@@ -372,22 +375,22 @@ def test_a_bundle_that_mixes_two_branches_of_a_chain_is_refused() -> None:
     other = anna.fork(5)
     other.note(b"\x81\xa1a\x01")
     bundles = [
-        gather(held(author), BundleSubject.ENTRY, author.records[at].entry.id)
+        gather(store_with(author), BundleSubject.ENTRY, author.records[at].entry.id)
         for author, at in ((anna, 3), (other, 4))
     ]
     one, two = bundles
     mixed = msgspec.structs.replace(two, runs=one.runs + two.runs[1:])
     check_bundle(encode_bundle(mixed), T0)
-    later = gather(held(anna), BundleSubject.ENTRY, anna.records[5].entry.id)
+    later = gather(store_with(anna), BundleSubject.ENTRY, anna.records[5].entry.id)
     mixed = msgspec.structs.replace(two, runs=two.runs + later.runs[1:])
     with pytest.raises(RemoteError):
         check_bundle(encode_bundle(mixed), T0)
 
 
-def test_a_trades_state_depends_on_the_clock_but_its_findings_do_not() -> None:
-    broken = deal()
+def test_the_findings_for_a_trade_bundle_do_not_depend_on_the_time_of_the_audit() -> None:
+    broken = agreed_trade()
     broken.cancel(broken.commits[1].id, at_ms=CONFIRM_BY + 1)
-    data = made(held(*parties(broken)), BundleSubject.TRADE, broken.propose.id)
+    data = encoded_bundle(store_with(*parties(broken)), BundleSubject.TRADE, broken.propose.id)
     early, late = check_bundle(data, T0), check_bundle(data, T0 * 2)
     assert early.report.findings == late.report.findings
     assert early.report.exit_code is AuditExit.PROVEN

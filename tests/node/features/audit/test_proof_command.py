@@ -18,7 +18,7 @@ Capture = pytest.CaptureFixture[str]
 
 
 @pytest.fixture
-def broken() -> Deal:
+def breached_trade() -> Deal:
     """Return a trade that the seller breached by releasing stock after committing to it."""
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     deal.release(1)
@@ -26,14 +26,14 @@ def broken() -> Deal:
 
 
 @pytest.fixture
-def home(tmp_path: Path, capsys: Capture, broken: Deal) -> Path:
+def home(tmp_path: Path, capsys: Capture, breached_trade: Deal) -> Path:
     path = tmp_path / "home"
     given = ["--at", "52.375,4.884", "--name", "Anna", "--yes", "--no-mdns"]
     assert run(["--home", str(path), "init", *given]) == 0
     store = SqliteStore.open(Home.open(path).database_path)
     try:
         fork = Party("ben").write(200)
-        for chain in (broken.taker.chain, broken.listers[0].chain, [fork]):
+        for chain in (breached_trade.taker.chain, breached_trade.listers[0].chain, [fork]):
             records = [Record(entry) for entry in chain]
             store.commit([admit(store.view(records), records, SignatureCheck.EACH)], durable=True)
     finally:
@@ -47,10 +47,14 @@ def prove(home: Path, identity: str, path: Path, *more: str) -> int:
 
 
 def test_a_trades_proof_file_can_be_audited_without_a_data_directory(
-    home: Path, tmp_path: Path, capsys: Capture, broken: Deal, monkeypatch: pytest.MonkeyPatch
+    home: Path,
+    tmp_path: Path,
+    capsys: Capture,
+    breached_trade: Deal,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     path = tmp_path / "trade.proof"
-    assert prove(home, broken.propose.id.hex()[:8], path) == 0
+    assert prove(home, breached_trade.propose.id.hex()[:8], path) == 0
     assert f"passby audit --bundle {path}" in capsys.readouterr().out
     monkeypatch.setenv("PASSBY_HOME", str(tmp_path / "nowhere"))
     assert run(["audit", "--bundle", str(path)]) == 1
@@ -61,13 +65,13 @@ def test_a_trades_proof_file_can_be_audited_without_a_data_directory(
 
 @pytest.mark.parametrize("about", ["lot", "entry", "author", "alone"])
 def test_the_proof_command_builds_a_bundle_from_a_listing_entry_or_author_id(
-    home: Path, tmp_path: Path, capsys: Capture, broken: Deal, about: str
+    home: Path, tmp_path: Path, capsys: Capture, breached_trade: Deal, about: str
 ) -> None:
     identity, more = {
-        "lot": (broken.offers[0].id, []),
-        "entry": (broken.commits[1].id, []),
-        "author": (broken.taker.public, []),
-        "alone": (broken.propose.id, ["--entry"]),
+        "lot": (breached_trade.offers[0].id, []),
+        "entry": (breached_trade.commits[1].id, []),
+        "author": (breached_trade.taker.public, []),
+        "alone": (breached_trade.propose.id, ["--entry"]),
     }[about]
     path = tmp_path / "some.proof"
     assert prove(home, identity.hex(), path, "--json", *more) == 0
@@ -81,10 +85,10 @@ def test_the_proof_command_builds_a_bundle_from_a_listing_entry_or_author_id(
 
 
 def test_audit_rejects_a_proof_file_with_a_flipped_bit(
-    home: Path, tmp_path: Path, capsys: Capture, broken: Deal
+    home: Path, tmp_path: Path, capsys: Capture, breached_trade: Deal
 ) -> None:
     path = tmp_path / "lot.proof"
-    assert prove(home, broken.offers[0].id.hex(), path) == 0
+    assert prove(home, breached_trade.offers[0].id.hex(), path) == 0
     data = bytearray(path.read_bytes())
     data[len(data) // 2] ^= 4
     path.write_bytes(data)
@@ -94,14 +98,14 @@ def test_audit_rejects_a_proof_file_with_a_flipped_bit(
 
 
 def test_proof_and_audit_give_specific_exit_codes_for_bad_ids_files_and_options(
-    home: Path, tmp_path: Path, capsys: Capture, broken: Deal
+    home: Path, tmp_path: Path, capsys: Capture, breached_trade: Deal
 ) -> None:
     path = tmp_path / "some.proof"
     assert prove(home, "ffffffffff", path) == 4
     path.write_bytes(b"mine")
-    assert prove(home, broken.propose.id.hex(), path) == 4
+    assert prove(home, breached_trade.propose.id.hex(), path) == 4
     assert path.read_bytes() == b"mine"
-    assert prove(home, broken.propose.id.hex(), path, "--force") == 0
+    assert prove(home, breached_trade.propose.id.hex(), path, "--force") == 0
     assert run(["audit", "--bundle", str(tmp_path / "none")]) == 74
     assert run(["audit", "--bundle", str(path), "--all"]) == 64
     capsys.readouterr()

@@ -65,7 +65,7 @@ def test_an_invalid_certificate_is_not_blamed_on_the_router_or_the_connection(
     assert "its certificate is not valid" in raised.value.hint
 
 
-def test_the_poster_says_where_to_get_passby(
+def test_the_community_poster_tells_newcomers_where_to_get_the_installer(
     nodes: tuple[Neighbour, Neighbour], capsys: Capture
 ) -> None:
     hub, _bo = nodes

@@ -21,7 +21,9 @@ async def absent_seller(town):
 
 
 @story
-async def test_a_member_gets_her_mail_after_her_mailbox_and_the_sender_are_gone(town):
+async def test_mail_is_delivered_by_a_partner_node_after_the_mailbox_node_and_the_sender_crash(
+    town,
+):
     elm, oak, ann, ben, lot = await absent_seller(town)
     ben.write(ann, lot, "Still there?")
     with trio.fail_after(30):
@@ -39,7 +41,7 @@ async def test_a_member_gets_her_mail_after_her_mailbox_and_the_sender_are_gone(
 
 
 @story
-async def test_mail_is_not_reported_as_stored_while_the_partner_cannot_store_it(town):
+async def test_mail_is_not_reported_as_stored_until_the_partner_node_has_a_copy(town):
     _elm, oak, ann, ben, lot = await absent_seller(town)
     with patch.object(oak.node.part(MailboxServer).room, "_save", side_effect=LocalError("full")):
         ben.write(ann, lot, "Still there?")
@@ -50,7 +52,7 @@ async def test_mail_is_not_reported_as_stored_while_the_partner_cannot_store_it(
 
 
 @story
-async def test_a_partner_that_was_off_catches_up_on_deposits_and_withdrawals(town):
+async def test_a_partner_node_syncs_new_and_withdrawn_mail_after_being_offline(town):
     elm, oak, ann, ben, lot = await absent_seller(town)
     ben.write(ann, lot, "Wrong chat")
     await trio.sleep(20)

@@ -63,7 +63,7 @@ def _is_relayed(node: Neighbour, capsys: Capture) -> bool:
     return any("/p2p-circuit" in address for address in node.says(capsys, "id")["addresses"])
 
 
-def test_an_outdated_link_does_not_replace_the_one_that_works(
+def test_joining_with_an_unreachable_community_link_keeps_the_saved_working_link(
     bo: Neighbour, link: str, capsys: Capture
 ) -> None:
     bo.says(capsys, "join", link)
@@ -133,7 +133,7 @@ def test_a_community_that_was_left_is_not_dialled_after_a_restart(
         cy.says(capsys, "config", "set", "bootstrap", "none")
         cy.down()
         assert cy.up()[0] == 0
-        # Past peers are dialled in one round, so Di's connection shows that it has run.
+        # All known peers are dialled together, so once Di is connected the dialling has happened.
         until(lambda: "Di" in _peer_names(cy, capsys))
         assert len(cy.says(capsys, "peers")["peers"]) == 1
         cy.says(capsys, "join", link)

@@ -83,7 +83,9 @@ async def test_each_reporters_latest_report_counts_and_trusted_reporters_come_fi
         await flag(ann.participant, record, FlagReason.UNSAFE, "")
 
 
-async def test_a_witness_at_its_chain_limit_makes_room_for_a_trusted_author(lane: Street) -> None:
+async def test_a_witness_that_serves_its_maximum_number_of_chains_evicts_one_for_a_trusted_author(
+    lane: Street,
+) -> None:
     (hal,) = await lane.settle("hal")
     witness = hal.participant.own_witness
     for number in range(WITNESS_CHAINS_MAX):

@@ -16,7 +16,7 @@ async def link_of(host):
 
 
 @story
-async def test_a_node_gets_nothing_until_both_sides_have_added_each_other(town):
+async def test_community_nodes_serve_no_partner_requests_until_both_have_added_each_other(town):
     elm, oak = await town.host("Elm"), await town.host("Oak")
     for link in (elm.link, oak.link[:-3]):
         with pytest.raises(UsageError):
@@ -34,7 +34,7 @@ async def test_a_node_gets_nothing_until_both_sides_have_added_each_other(town):
 
 
 @story
-async def test_additions_and_removals_reach_every_node_even_one_that_was_off(town):
+async def test_adding_or_removing_a_partner_reaches_every_community_node_even_an_offline_one(town):
     elm, oak, ash = await town.community("Elm", "Oak", "Ash")
     assert await oak.states() == {"Elm": "online", "Ash": "online"}
     await oak.crash()
@@ -53,7 +53,8 @@ async def test_additions_and_removals_reach_every_node_even_one_that_was_off(tow
 
 
 @story
-async def test_members_with_an_old_or_a_new_link_move_to_the_remaining_node(town):
+async def test_members_switch_to_a_partner_node_when_their_community_node_crashes(town):
+    """This works with a community link from before or after the partner was added."""
     elm, oak = await town.community("Elm", "Oak")
     ann, new_link = await town.member("Ann", elm.link), await link_of(elm)
     await elm.crash()
@@ -65,7 +66,7 @@ async def test_members_with_an_old_or_a_new_link_move_to_the_remaining_node(town
         assert (await member.api.get("/v1/mailbox"))["uses"]["peer"] == oak.peer
 
 
-def test_a_link_names_as_many_nodes_as_fit():
+def test_a_community_link_includes_as_many_partner_nodes_as_fit_its_length_limit():
     first, *others = (
         CommunityLink(bytes([n]) * 32, (f"/dns/market{n}.example.org/tcp/4411",), 1, "Elm")
         for n in range(8)

@@ -37,7 +37,7 @@ _TASKS = (
 
 
 def story(test):
-    """Run `test(town, ...)` on virtual time."""
+    """Decorate an async test to run on virtual time, with a `Town` as its first argument."""
 
     def run(**arguments):
         async def play(rng):
@@ -64,7 +64,7 @@ class Town:
         return host
 
     async def community(self, *names):
-        """Return new hosts, each of which the first one has added."""
+        """Start a host for each name, and make the first one a partner of all the others."""
         first, *others = [await self.host(name) for name in names]
         for other in others:
             await first.add(other)
@@ -78,7 +78,7 @@ class Town:
         return member
 
     async def guest(self, name, host, replaces=None):
-        """Sign a guest up, or restore the guest `replaces` from the backup that `host` has."""
+        """Sign up a guest on `host`. If `replaces` is given, restore that guest's backup there."""
         path, root = host.home.path / "guests" / name, replaces and replaces.root
         guest = Machine(self, path, "127", root, bootstrap=tuple(host.node.network.addresses()))
         if replaces:

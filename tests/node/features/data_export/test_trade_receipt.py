@@ -25,13 +25,13 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
-def shown(who: Household, trade: bytes) -> dict[str, Any]:
+def trade_json(who: Household, trade: bytes) -> dict[str, Any]:
     node = who.participant
     told = shown_trade(node, node.trading.trade_service.trade(trade), entries=True)
     return {**told, "talk": MessagesApi(node).about(trade)}
 
 
-async def handed(ann: Household, ben: Household, **listed: Any) -> bytes:
+async def handed_over_trade(ann: Household, ben: Household, **listed: Any) -> bytes:
     lot = await ann.list(**listed)
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, 473)
@@ -52,13 +52,13 @@ async def test_a_receipt_contains_amounts_price_parties_and_every_signed_entry(
     lane: Street,
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    trade = await handed(ann, ben)
-    assert "is not a receipt" in page_of(shown(ben, trade))
+    trade = await handed_over_trade(ann, ben)
+    assert "is not a receipt" in page_of(trade_json(ben, trade))
     await ben.participant.trading.trade_service.receive(trade, None)
     await ann.sees(trade, TradeState.DELIVERED)
     await ann.participant.trading.trade_service.paid(trade, None)
     await ben.sees(trade, TradeState.SETTLED)
-    told = shown(ben, trade)
+    told = trade_json(ben, trade)
     page = page_of(told)
     assert "is not a receipt" not in page
     assert "two and 00/100 EUR" in page
@@ -68,15 +68,15 @@ async def test_a_receipt_contains_amounts_price_parties_and_every_signed_entry(
         assert entry["id"] in page
     for party in (ann.author, ben.author):
         assert party.hex() in page
-    assert page == page_of(shown(ben, trade))
+    assert page == page_of(trade_json(ben, trade))
     assert f"ledger proof {trade.hex()[:12]} --reveal --out trade.proof" in page
     assert evidence_lines(told)[-1] == "These entries don't prove any rule violation."
 
 
 async def test_user_text_is_escaped_in_a_receipt_and_in_a_terminal(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    trade = await handed(ann, ben, name="Oil <b>x</b>")
-    told = shown(ben, trade)
+    trade = await handed_over_trade(ann, ben, name="Oil <b>x</b>")
+    told = trade_json(ben, trade)
     told["taker_name"] = told["legs"][0]["lister_name"] = EVIL
     told["entries"][0] |= {"words": EVIL, "text": EVIL}
     page = page_of(told)
@@ -88,12 +88,12 @@ async def test_user_text_is_escaped_in_a_receipt_and_in_a_terminal(lane: Street)
 
 async def test_dispute_evidence_shows_each_sides_signed_amount_and_the_chat(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    trade = await handed(ann, ben)
+    trade = await handed_over_trade(ann, ben)
     await ben.participant.trading.trade_service.receive(trade, 100)
     await MessagesApi(ben.participant).say(trade, "The bottle had leaked")
     await ann.sees(trade, TradeState.DISPUTED)
     await eventually(lambda: len(ann.participant.messenger.about(trade)) == 1)
-    lines = evidence_lines(shown(ann, trade))
+    lines = evidence_lines(trade_json(ann, trade))
     assert "disputed" in lines[0]
     assert "agreed 473 ml, handed over 473 ml, received 100 ml (disputed)" in lines[1]
     assert "leaked" in "\n".join(lines)

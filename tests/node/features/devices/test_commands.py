@@ -44,7 +44,7 @@ class Device:
         self._capsys.readouterr()
         return run([*words, "--json", "--home", str(self.path)])
 
-    def says(self, *words: str) -> Any:
+    def run_json(self, *words: str) -> Any:
         code = self.code(*words)
         shown = self._capsys.readouterr()
         assert code == 0, shown.err
@@ -61,7 +61,7 @@ class Device:
 
     def init(self, *words: str) -> Any:
         listen = ["--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns", "--yes"]
-        return self.says("init", "--at", "52.375,4.884", *listen, *words)
+        return self.run_json("init", "--at", "52.375,4.884", *listen, *words)
 
     def up(self) -> None:
         assert run_passby("up", "--detach", "--home", str(self.path)).returncode == 0
@@ -85,16 +85,16 @@ def root_of(device: Device) -> str:
     return Certificate.parse(device.home.certificate).root.hex()
 
 
-def test_a_second_device_is_certified_with_the_recovery_phrase_on_the_first(
+def test_the_first_device_certifies_a_second_device_using_the_recovery_phrase(
     phone: Device, tmp_path: Path, capsys: Capture
 ) -> None:
     laptop = Device(tmp_path / "laptop", capsys)
     told = laptop.init("--name", "Anna", "--for", root_of(phone))
     assert told["awaits"] == "certificate"
     assert "device add" in laptop.refuses(78, "up")
-    made = phone.says("device", "add", told["author"], "--words-file", str(tmp_path / "words"))
+    made = phone.run_json("device", "add", told["author"], "--words-file", str(tmp_path / "words"))
     assert made["entry"] is None
-    accepted = laptop.says("device", "accept", made["certificate"])
+    accepted = laptop.run_json("device", "accept", made["certificate"])
     assert accepted == {"device": told["author"], "root": root_of(phone)}
     assert "already" in laptop.refuses(4, "device", "accept", made["certificate"])
 
@@ -106,7 +106,7 @@ def test_the_recovery_phrase_is_read_from_stdin_and_must_be_the_owners(
     told = other.init("--name", "Bo")
     key = other.home.ledger_key().public.hex()
     monkeypatch.setattr(sys, "stdin", io.StringIO((tmp_path / "words").read_text()))
-    assert phone.says("device", "add", key, "--words-file", "-")["device"] == key
+    assert phone.run_json("device", "add", key, "--words-file", "-")["device"] == key
     (tmp_path / "words").write_text(told["words"])
     said = phone.refuses(2, "device", "add", key, "--words-file", str(tmp_path / "words"))
     assert "doesn't belong to the owner" in said
@@ -132,17 +132,17 @@ def test_a_lost_device_is_listed_and_revoked(
 ) -> None:
     """The user restores a backup and no longer has the old device."""
     phone.up()
-    phone.says("give", "Old chairs", "--amount", "4 pieces", "--category", "furniture")
-    phone.says("backup", str(tmp_path / "b"))
-    phone.says("down")
+    phone.run_json("give", "Old chairs", "--amount", "4 pieces", "--category", "furniture")
+    phone.run_json("backup", str(tmp_path / "b"))
+    phone.run_json("down")
     laptop = Device(tmp_path / "laptop", capsys)
     words = ["--words-file", str(tmp_path / "words")]
-    told = laptop.says("restore", str(tmp_path / "b"), *words)
+    told = laptop.run_json("restore", str(tmp_path / "b"), *words)
     old = told["replaces"]
     assert "passby up" in laptop.refuses(3, "device", "seal", old[:8], *words)
     laptop.up()
     try:
-        sealed = laptop.says("device", "seal", old[:8], *words)
+        sealed = laptop.run_json("device", "seal", old[:8], *words)
         assert (sealed["device"], sealed["sealed_at"]) == (old, 2)
         assert "doesn't have entry 99" in laptop.refuses(
             4, "device", "seal", old[:8], "--at", "99", *words
@@ -158,17 +158,18 @@ def test_a_lost_device_is_listed_and_revoked(
             (told["author"], None, True),
         ]
     finally:
-        laptop.says("down")
+        laptop.run_json("down")
 
 
 @pytest.mark.e2e
-def test_the_first_ledger_entry_of_a_device_created_with_the_trip_flag_hides_its_owner(
+def test_the_first_ledger_entry_of_an_anonymous_device_does_not_identify_its_owner(
     tmp_path: Path, capsys: Capture
 ) -> None:
+    """`init --trip` creates an anonymous device."""
     trip = Device(tmp_path / "trip", capsys)
     trip.init("--trip")
     trip.up()
-    trip.says("down")
+    trip.run_json("down")
     key = trip.home.ledger_key().public
     reader = SqliteReader.open(trip.home.database_path)
     genesis = reader.record_at(key, 1)
@@ -181,19 +182,19 @@ def test_the_first_ledger_entry_of_a_device_created_with_the_trip_flag_hides_its
 
 
 def test_an_anonymous_device_has_private_network_defaults_unless_overridden(tmp_path: Path) -> None:
-    def made(name: str, *words: str) -> Config:
+    def init_config(name: str, *words: str) -> Config:
         path = tmp_path / name
         told = ["init", "--at", "52.375,4.884", "--yes", "--json", "--home", str(path), *words]
         assert run(told) == 0
         return Home.open(path).config()
 
-    trip = made("trip", "--trip")
+    trip = init_config("trip", "--trip")
     assert (trip.mdns, trip.tell, trip.name) == (False, False, "traveller")
     assert trip.listen == ("/ip4/0.0.0.0/tcp/0",)
     listen = "/ip4/0.0.0.0/tcp/4499"
-    told = made("told", "--trip", "--mdns", "--listen", listen)
+    told = init_config("told", "--trip", "--mdns", "--listen", listen)
     assert (told.mdns, told.listen) == (True, (listen,))
-    usual = made("usual", "--name", "Anna")
+    usual = init_config("usual", "--name", "Anna")
     assert (usual.mdns, usual.tell) == (True, True)
 
 
@@ -206,24 +207,24 @@ def test_a_lost_anonymous_device_is_revoked_with_only_the_recovery_phrase(
     told = trip.init("--trip", "--for", root_of(phone))
     phone.up()
     try:
-        made = phone.says("device", "add", told["author"], "--trip", *words)
+        made = phone.run_json("device", "add", told["author"], "--trip", *words)
         assert made["entry"] is None
-        trip.says("device", "accept", made["certificate"])
+        trip.run_json("device", "accept", made["certificate"])
         trip.up()
-        trip.says("join", phone.says("status")["addresses"][0])
-        me = trip.says("status")["author"]
-        trip.says("give", "Old chairs", "--amount", "4 pieces", "--category", "furniture")
-        eventually(lambda: phone.says("status")["lots_open"] == 1)
-        trip.says("down")
+        trip.run_json("join", phone.run_json("status")["addresses"][0])
+        me = trip.run_json("status")["author"]
+        trip.run_json("give", "Old chairs", "--amount", "4 pieces", "--category", "furniture")
+        eventually(lambda: phone.run_json("status")["lots_open"] == 1)
+        trip.run_json("down")
         shutil.rmtree(trip.path)
         assert me not in [one["device"] for one in phone.lists("device", "list")]
-        sealed = phone.says("device", "seal", me[:8], *words)
+        sealed = phone.run_json("device", "seal", me[:8], *words)
         assert (sealed["device"], sealed["sealed_at"]) == (me, 2)
-        assert phone.says("status")["lots_open"] == 0
+        assert phone.run_json("status")["lots_open"] == 0
         (found,) = [one for one in phone.lists("device", "list") if one["device"] == me]
         assert found["sealed_at"] == 2
     finally:
-        phone.says("down")
+        phone.run_json("down")
 
 
 def test_a_strangers_anonymous_device_cannot_be_revoked_with_the_users_recovery_phrase(
@@ -272,33 +273,33 @@ def test_resolving_a_fork_without_trades_unfreezes_the_device_locally_and_on_a_p
     give = ["give", "Old chairs", "--amount", "4 pieces", "--category", "furniture"]
     words = ["--words-file", str(tmp_path / "words")]
     phone.up()
-    phone.says(*give)
+    phone.run_json(*give)
     bo = Device(tmp_path / "bo", capsys)
     bo.init("--name", "Bo")
     bo.up()
     try:
-        me = phone.says("status")["author"]
+        me = phone.run_json("status")["author"]
         assert "No fork" in phone.refuses(4, "device", "heal", me[:8], *words)
-        phone.says("join", bo.says("status")["addresses"][0])
-        eventually(lambda: bo.says("status")["lots_open"] == 1)
-        phone.says("down")
-        bo.says("down")
+        phone.run_json("join", bo.run_json("status")["addresses"][0])
+        eventually(lambda: bo.run_json("status")["lots_open"] == 1)
+        phone.run_json("down")
+        bo.run_json("down")
         fork_at(bo, phone)
         phone.up()
-        kept = phone.says(*give)["id"]
+        kept = phone.run_json(*give)["id"]
         bo.up()
-        phone.says("join", bo.says("status")["addresses"][0])
-        assert phone.says("device", "list")["frozen_from"] in (None, 3)
-        eventually(lambda: phone.says("device", "list")["frozen_from"] == 3)
-        eventually(lambda: bo.says("status")["lots_open"] == 0)
+        phone.run_json("join", bo.run_json("status")["addresses"][0])
+        assert phone.run_json("device", "list")["frozen_from"] in (None, 3)
+        eventually(lambda: phone.run_json("device", "list")["frozen_from"] == 3)
+        eventually(lambda: bo.run_json("status")["lots_open"] == 0)
         assert "wrote conflicting entries" in phone.refuses(4, *give)
-        assert phone.says("status")["frozen_from"] == 3
-        assert any("device repair" in note for note in phone.says("status")["notes"])
-        healed = phone.says("device", "heal", me[:8], *words)
+        assert phone.run_json("status")["frozen_from"] == 3
+        assert any("device repair" in note for note in phone.run_json("status")["notes"])
+        healed = phone.run_json("device", "heal", me[:8], *words)
         assert (healed["device"], healed["healed_at"], healed["id"]) == (me, 3, kept)
-        assert phone.says("device", "list")["frozen_from"] is None
-        phone.says(*give)
-        eventually(lambda: bo.says("status")["lots_open"] == 3)
+        assert phone.run_json("device", "list")["frozen_from"] is None
+        phone.run_json(*give)
+        eventually(lambda: bo.run_json("status")["lots_open"] == 3)
         reader = SqliteReader.open(bo.home.database_path)
         assert reader.frozen() == {}
         reader.close()

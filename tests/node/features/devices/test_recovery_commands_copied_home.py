@@ -48,7 +48,7 @@ def test_a_copied_data_directory_is_unlocked_with_the_recovery_phrase(
         end(anna, copy)
 
 
-def test_a_moved_data_directory_is_writable_once_a_peer_has_no_newer_entry(
+def test_a_moved_data_directory_becomes_writable_once_a_peer_confirms_it_is_up_to_date(
     tmp_path: Path, capsys: Capture
 ) -> None:
     anna, bo = begun(tmp_path, "Anna"), Neighbour(tmp_path / "b", "Bo", "52.377,4.884")

@@ -28,7 +28,7 @@ def at(network: int) -> WantedPort:
     return WantedPort(Router(IPv4Address(f"{inner}.1")), IPv4Address(f"{inner}.2"), 4411)
 
 
-class Asked:
+class FakeRouter:
     """A fake router that records each request and returns preset responses."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -60,7 +60,7 @@ async def test_a_mapping_is_renewed_at_half_its_lifetime_and_released_on_exit(
     autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     del autojump_clock
-    router = Asked(monkeypatch)
+    router = FakeRouter(monkeypatch)
     with trio.move_on_after(1300):
         await router.keeper.keep(EVERYWHERE)
     times_s = [at_s - router.questions[0][0] for at_s, _, _ in router.questions]
@@ -73,7 +73,7 @@ async def test_a_network_change_requests_a_mapping_from_the_new_router(
     autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     del autojump_clock
-    router = Asked(monkeypatch)
+    router = FakeRouter(monkeypatch)
     heard: list[PortState] = []
     router.keeper.on_opened = lambda: heard.append(router.keeper.state)
     async with trio.open_nursery() as nursery:
@@ -98,7 +98,7 @@ async def test_a_one_second_lifetime_does_not_cause_a_request_every_second(
     autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     del autojump_clock
-    router = Asked(monkeypatch)
+    router = FakeRouter(monkeypatch)
     router.answer = 1
     with trio.move_on_after(605):
         await router.keeper.keep(EVERYWHERE)
@@ -106,18 +106,18 @@ async def test_a_one_second_lifetime_does_not_cause_a_request_every_second(
 
 
 async def test_a_loopback_only_node_requests_no_mapping(monkeypatch: pytest.MonkeyPatch) -> None:
-    router = Asked(monkeypatch)
+    router = FakeRouter(monkeypatch)
     await router.keeper.keep(["/ip4/127.0.0.1/tcp/4411", "/ip6/::1/tcp/4411"])
     await router.keeper.answered()
     assert not router.questions
     assert router.keeper.state is PortState.UNNEEDED
 
 
-async def test_a_mapping_is_renewed_when_all_connections_end_and_when_they_return(
+async def test_a_port_mapping_is_requested_again_when_the_last_peer_disconnects_or_one_reconnects(
     autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     del autojump_clock
-    router, peers = Asked(monkeypatch), {"ann": 0.0, "ben": 0.0}
+    router, peers = FakeRouter(monkeypatch), {"ann": 0.0, "ben": 0.0}
     router.keeper.connected_since = lambda: peers
     async with trio.open_nursery() as nursery:
         nursery.start_soon(router.keeper.keep, EVERYWHERE)

@@ -75,7 +75,7 @@ async def test_a_host_finds_peers_along_the_routes_of_its_guest(monkeypatch):
         guest = await lane.open("guest", home=HAARLEM)
         await guest.join(host)
         finder = RoutePeerFinder(host.participant)
-        # Guests are the peers on loopback. In this test everyone is, so name the guest instead.
+        # Any peer on loopback counts as a guest. Here all peers are, so set the guest explicitly.
         monkeypatch.setattr(
             "passby.node.features.discovery.route_peers._guests",
             lambda _node: {guest.network.peer_id},
@@ -87,7 +87,7 @@ async def test_a_host_finds_peers_along_the_routes_of_its_guest(monkeypatch):
         assert list(guest.network.peers()) == [host.network.peer_id]
 
 
-async def test_searching_a_route_without_nodes_stops_after_a_bounded_number_of_requests():
+async def test_the_search_for_peers_along_a_route_stops_after_a_few_requests_if_there_are_none():
     async with street(Libp2pMaker()) as lane:
         driver, _hub = await lane.settle("driver", "hub", home=HAARLEM)
         driver.participant.followed_chains.travel(

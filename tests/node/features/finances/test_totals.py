@@ -49,7 +49,7 @@ async def agreed(
     return trade
 
 
-async def brought(lister: Household, taker: Household, trade: bytes) -> None:
+async def hand_over(lister: Household, taker: Household, trade: bytes) -> None:
     """Hand over the goods of a trade and have the buyer confirm receipt."""
     await lister.participant.trading.trade_service.handover(trade, taker.code(trade), None)
     await eventually(
@@ -76,10 +76,12 @@ async def sums(
     household: Household, from_ms: int = 0, until_ms: int | None = None
 ) -> dict[str, Any]:
     """Return the non-zero totals, with money as {currency: minor}."""
-    return plain((await TotalsApi(household.participant).totals(from_ms, until_ms))["sums"])
+    return nonzero_totals(
+        (await TotalsApi(household.participant).totals(from_ms, until_ms))["sums"]
+    )
 
 
-def plain(found: dict[str, Any]) -> dict[str, Any]:
+def nonzero_totals(found: dict[str, Any]) -> dict[str, Any]:
     money = {
         kind: {one["currency"]: one["minor"] for one in found[kind]}
         for kind in ("earned", "spent", "saved")
@@ -103,7 +105,7 @@ async def test_a_payment_is_outstanding_until_the_seller_confirms_it_and_then_en
     ann, ben = await lane.settle("ann", "ben")
     trade = await agreed(ann, ben, await ann.list(), 473)
     assert await owed(ann) == [(True, 200, False, "passby handover")]
-    await brought(ann, ben, trade)
+    await hand_over(ann, ben, trade)
     assert await sums(ann) == await sums(ben) == {}
     assert await owed(ann) == [(True, 200, True, "passby receive")]
     assert await owed(ben) == [(False, 200, True, "passby trade")]
@@ -117,8 +119,11 @@ async def test_a_payment_is_outstanding_until_the_seller_confirms_it_and_then_en
     assert await sums(ann, paid_ms.at_ms + 1) == await sums(ann, 0, paid_ms.at_ms) == {}
     found = await TotalsApi(ann.participant).totals(0, None)
     (person,), (kind,), (deal,) = found["people"], found["kinds"], found["deals"]
-    assert (person["author_name"], plain(person["sums"])) == ("ben", {"earned": {"EUR": 200}})
-    assert (kind["category"], plain(kind["sums"])) == (
+    assert (person["author_name"], nonzero_totals(person["sums"])) == (
+        "ben",
+        {"earned": {"EUR": 200}},
+    )
+    assert (kind["category"], nonzero_totals(kind["sums"])) == (
         "fluids/brake-fluid",
         {"earned": {"EUR": 200}},
     )
@@ -131,7 +136,7 @@ async def test_savings_are_the_original_asking_price_minus_the_amount_paid(lane:
     cheaper = {"price": {"minor": 300, "per_amount": 946, "currency": "EUR"}}
     newer = await ann.participant.own_offers.change(lot, cheaper)
     trade = await agreed(ann, ben, ann.participant.own_offers.newest(newer))
-    await brought(ann, ben, trade)
+    await hand_over(ann, ben, trade)
     await paid(ann, ben, trade)
     assert await sums(ben) == {"spent": {"EUR": 300}, "saved": {"EUR": 100}}
 
@@ -140,7 +145,7 @@ async def test_savings_are_the_original_asking_price_minus_the_amount_paid(lane:
 async def test_underpaying_the_agreed_price_is_not_a_saving(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await agreed(ann, ben, await ann.list())
-    await brought(ann, ben, trade)
+    await hand_over(ann, ben, trade)
     await paid(ann, ben, trade, 150)
     assert await sums(ben) == {"spent": {"EUR": 150}, "saved": {"EUR": 0}}
     assert await sums(ann) == {"earned": {"EUR": 150}}
@@ -150,11 +155,11 @@ async def test_underpaying_the_agreed_price_is_not_a_saving(lane: Street) -> Non
 async def test_gifts_and_loans_with_a_fee_have_their_own_totals(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     gift = await agreed(ann, ben, await ann.list(**JAM), 2)
-    await brought(ann, ben, gift)
+    await hand_over(ann, ben, gift)
     loan = await agreed(ann, ben, await ann.list(**DRILL))
-    await brought(ann, ben, loan)
+    await hand_over(ann, ben, loan)
     assert await sums(ann) == {"gave": 1, "lent": 1}
-    # The jam never had a price to compare with.
+    # The gift never had an asking price, so no saving can be computed for it.
     assert await sums(ben) == {"got": 1, "borrowed": 1, "uncompared": 2}
     code = ann.participant.trading.trade_service.return_code(
         ann.participant.trading.trade_service.trade(loan)
@@ -217,15 +222,15 @@ async def test_totals_cover_all_devices_and_keep_currencies_separate(lane: Stree
     dollars = {"minor": 700, "per_amount": 946, "currency": "USD"}
     second = await agreed(phone, ben, await phone.list(price=dollars))
     for lister, trade in ((ann, first), (phone, second)):
-        await brought(lister, ben, trade)
+        await hand_over(lister, ben, trade)
         await paid(lister, ben, trade)
     both = {"earned": {"EUR": 400, "USD": 700}}
     for device in (ann, phone):
         api = TotalsApi(device.participant)
         await eventually(lambda device=device: _is_paid(device, first) and _is_paid(device, second))
-        assert plain((await api.totals(0, None))["sums"]) == both
+        assert nonzero_totals((await api.totals(0, None))["sums"]) == both
     found = await TotalsApi(ben.participant).totals(0, None)
-    assert plain(found["sums"])["spent"] == both["earned"]
+    assert nonzero_totals(found["sums"])["spent"] == both["earned"]
     # Two devices count as one person.
     assert len(found["people"]) == 1
 
@@ -240,7 +245,7 @@ async def test_a_private_purchase_counts_in_the_totals_of_only_its_buyer_and_sel
 ) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
     trade = await agreed(ann, ben, await ann.list())
-    await brought(ann, ben, trade)
+    await hand_over(ann, ben, trade)
     await paid(ann, ben, trade)
     assert (await cem.sees(trade, TradeState.SETTLED)).taker != ben.author
     assert await sums(ann) == {"earned": {"EUR": 400}}

@@ -98,7 +98,7 @@ def write_fresh_certificate(path: Path) -> None:
 
 
 @pytest.mark.parametrize(("days", "is_due"), [(-2, True), (58, False), (None, False)])
-async def test_the_authority_can_bring_a_renewal_forward(
+async def test_a_renewal_window_suggested_by_the_acme_server_can_make_renewal_due_early(
     tmp_path: Path, authority: Authority, days: int | None, is_due: bool
 ) -> None:
     write_fresh_certificate(certificate_path(tmp_path, authority.config))

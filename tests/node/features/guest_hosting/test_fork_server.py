@@ -88,7 +88,7 @@ def two_guests(tmp_path):
     return server
 
 
-def test_a_worker_is_split_only_when_it_is_killed_for_the_second_time(two_guests):
+def test_a_workers_guests_are_split_up_only_after_the_worker_is_killed_twice(two_guests):
     for members_left in (2, 1):
         two_guests._separate(0, set(), was_killed=True)
         assert len(two_guests._placement.members(0)) == members_left
@@ -103,7 +103,7 @@ def test_a_hung_guest_is_paused_only_if_it_cannot_get_its_own_worker(
     assert [name for name, child in two_guests._children.items() if child.at_s] == paused
 
 
-def test_a_guest_who_is_waiting_in_a_browser_starts_first(two_guests, monkeypatch):
+def test_the_node_of_a_guest_who_is_waiting_in_a_browser_is_started_first(two_guests, monkeypatch):
     started = []
     monkeypatch.setattr(two_guests, "_start_guest", started.append)
     monkeypatch.setattr(launcher_module, "_fork", lambda _run: 0)

@@ -21,7 +21,7 @@ def send(guest, path, text, upload):
     return ask(guest.origin, path, start.encode() + upload + b"\r\n--end--\r\n", **headers)
 
 
-def test_small_photos_are_refused_only_over_the_quota(ada):
+def test_a_guest_over_the_disk_quota_can_send_chat_text_but_no_photos(ada):
     seller, buyer = ada.take("Lea"), ada.take("Max")
     listed = ada.node("Lea").call("POST", "/v1/lots", body={"lots": [CHAIR | {"side": "offer"}]})
     order = {"lot": listed["results"][0]["id"]}

@@ -81,7 +81,7 @@ def test_a_session_opens_only_its_own_guests_pages(ada: Operator) -> None:
     both = ask(ben.origin, way_back, Cookie=eva.cookie)
     assert both.status == 303
     assert "Ben" in ask(ben.origin, "/node", Cookie=f"{eva.cookie}; {ben.cookie}").page
-    # She signs in another browser.
+    # Eva creates a sign-in link for another browser.
     (link,) = re.findall(
         r'value="(http[^"]+/enter/[^"]+)"', eva.post("/node/phone", name="Tablet").page
     )

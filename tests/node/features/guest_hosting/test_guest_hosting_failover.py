@@ -40,13 +40,14 @@ async def accepted_in_her_absence(ina, ben):
     trade = await ina.node.trading.trade_service.propose(lot, None)
     await trio.sleep(60)
     await ina.crash()
-    await ben.node.trading.trade_service.accept(trade.id)  # her node would confirm by itself
+    # The buyer is offline, because her node would otherwise confirm automatically.
+    await ben.node.trading.trade_service.accept(trade.id)
     await trio.sleep(5)
     return trade
 
 
 @story
-async def test_backups_follow_only_the_guests_own_changes(town):
+async def test_a_guest_is_backed_up_again_only_when_the_guests_own_data_changes(town):
     _elm, oak, ina, ben, lot = await seller_and_buyer(town)
     made_ms = oak.backup_of(ina).made_at_ms
     await publish(ben.node, 5)
@@ -66,7 +67,7 @@ async def test_backups_follow_only_the_guests_own_changes(town):
 
 
 @story
-async def test_the_new_device_gets_the_mail_that_no_backup_has(town):
+async def test_a_recovered_guest_receives_messages_that_arrived_after_the_last_backup(town):
     elm, oak, ina, ben, lot = await seller_and_buyer(town)
     ben.write(ina, lot, "Received")
     await trio.sleep(2)
@@ -89,7 +90,9 @@ async def test_the_new_device_gets_the_mail_that_no_backup_has(town):
 
 @pytest.mark.parametrize("is_cut_off", [False, True])
 @story
-async def test_a_returning_host_signs_nothing_for_a_guest_who_has_moved(town, is_cut_off):
+async def test_a_guests_old_node_signs_nothing_after_the_guest_has_moved_to_another_host(
+    town, is_cut_off
+):
     elm, oak, ina, ben, lot = await seller_and_buyer(town)
     trade = await accepted_in_her_absence(ina, ben)
     await elm.crash()
@@ -118,7 +121,8 @@ async def test_a_returning_host_signs_nothing_for_a_guest_who_has_moved(town, is
 
 @pytest.mark.parametrize("evidence", ["a visit", "a member"])
 @story
-async def test_a_host_whose_partner_is_gone_keeps_working(town, evidence):
+async def test_a_guests_node_resumes_signing_although_the_partner_host_is_offline(town, evidence):
+    """It first waits until a member connects or the guest visits the web app."""
     elm, oak = await town.community("Elm", "Oak")
     ina, ben = await town.guest("Ina", elm), await town.member("Ben", elm.link)
     trade = await accepted_in_her_absence(ina, ben)
@@ -141,7 +145,7 @@ async def test_a_host_whose_partner_is_gone_keeps_working(town, evidence):
 
 
 @story
-async def test_guest_and_operator_are_warned_while_there_is_no_second_copy(town):
+async def test_guest_and_operator_are_warned_while_no_partner_host_has_the_guests_backup(town):
     elm, oak = await town.host("Elm"), await town.host("Oak")
     ina = await town.guest("Ina", elm)
 
@@ -167,13 +171,15 @@ async def test_guest_and_operator_are_warned_while_there_is_no_second_copy(town)
 
 
 @story
-async def test_only_the_disk_limits_guests_mailboxes_and_backups(town, monkeypatch):
+async def test_guest_mailboxes_and_backups_are_limited_by_disk_space_and_not_by_peer_quotas(
+    town, monkeypatch
+):
     monkeypatch.setattr("passby.node.features.mailbox.server.MAIL_OWNERS_MAX", 0)
     monkeypatch.setattr("passby.node.messages.backup_host.BACKUPS_BYTES_MAX", 0)
     monkeypatch.setattr("passby.node.messages.backup_host.BACKUP_PEER_BURST", 1)
     elm, oak = await town.community("Elm", "Oak")
     ina = await town.guest("Ina", elm)
-    await publish(ina.node, 600)  # more than a stranger may
+    await publish(ina.node, 600)  # exceeds the storage quota for unknown authors
     await trio.sleep(60)
     assert ina.passes("second copy")
     assert oak.node.chains.head_seq(ina.device) > 600
@@ -193,7 +199,7 @@ async def test_only_the_disk_limits_guests_mailboxes_and_backups(town, monkeypat
 
 
 @story
-async def test_a_recovery_link_admits_a_partners_guest_once_and_nobody_else(town):
+async def test_a_recovery_link_accepts_only_guests_of_a_partner_host_and_only_once(town):
     elm, oak, ina, ben, _lot = await seller_and_buyer(town)
     await ina.crash()
     await elm.crash()
@@ -209,7 +215,9 @@ async def test_a_recovery_link_admits_a_partners_guest_once_and_nobody_else(town
 
 
 @story
-async def test_a_visitor_is_passed_on_only_to_a_node_with_open_sign_up(town, monkeypatch):
+async def test_an_uninvited_signup_is_forwarded_only_to_a_partner_host_with_open_signup(
+    town, monkeypatch
+):
     for module in ("signup", "_passed_sign_ups"):  # the test machine may be busy
         monkeypatch.setattr(f"passby.node.features.guest_hosting.{module}.check_load", bool)
     elm, oak = await town.community("Elm", "Oak")
@@ -229,7 +237,7 @@ async def test_a_visitor_is_passed_on_only_to_a_node_with_open_sign_up(town, mon
 
 
 @story
-async def test_the_new_device_gets_a_chat_photo_that_no_backup_has(town):
+async def test_a_recovered_guest_receives_a_chat_photo_that_arrived_after_the_last_backup(town):
     elm, oak, ina, ben, lot = await seller_and_buyer(town)
     photo = (await ben.service.chat_photos.add(upload()))["photo"]
     await ben.api.post("/v1/questions", {"lot": lot.hex(), "text": "Like this?", "photo": photo})
@@ -259,7 +267,7 @@ async def test_guests_can_recover_after_hosting_is_turned_off_unless_they_were_r
 
 
 @story
-async def test_a_change_that_gets_no_backup_causes_a_warning(town, monkeypatch):
+async def test_guest_and_operator_are_warned_while_backing_up_a_change_fails(town, monkeypatch):
     monkeypatch.setattr(offsite_backups, "_GRACE_S", 40)
     elm, _oak = await town.community("Elm", "Oak")
     ina = await town.guest("Ina", elm)
@@ -272,7 +280,9 @@ async def test_a_change_that_gets_no_backup_causes_a_warning(town, monkeypatch):
 
 
 @story
-async def test_a_partner_that_cannot_take_the_guests_causes_a_warning(town, monkeypatch):
+async def test_a_warning_is_shown_if_the_partner_host_has_no_capacity_for_the_guests(
+    town, monkeypatch
+):
     monkeypatch.setattr(offsite_backups, "_GRACE_S", 0)
     elm, oak = await town.community("Elm", "Oak")
     ina = await town.guest("Ina", elm)
@@ -289,7 +299,7 @@ async def test_a_partner_that_cannot_take_the_guests_causes_a_warning(town, monk
 
 
 @story
-async def test_a_partner_that_cannot_store_mail_delays_it_only_for_a_while(town):
+async def test_mail_is_still_delivered_after_a_delay_if_the_partner_host_cannot_store_it(town):
     elm, oak, ina, ben, lot = await seller_and_buyer(town)
     with patch.object(oak.node.part(MailboxServer).room, "_save", side_effect=LocalError("full")):
         ben.write(ina, lot, "Still there?")
@@ -302,7 +312,7 @@ async def test_a_partner_that_cannot_store_mail_delays_it_only_for_a_while(town)
 
 
 @story
-async def test_a_slow_partner_does_not_delay_the_backups_on_another(town):
+async def test_a_slow_partner_host_does_not_delay_backups_to_another_partner_host(town):
     elm, oak, ash = await town.community("Elm", "Oak", "Ash")
     async with oak.service.others_backups._write_lock:
         ina = await town.guest("Ina", elm)
@@ -311,7 +321,9 @@ async def test_a_slow_partner_does_not_delay_the_backups_on_another(town):
 
 
 @story
-async def test_a_partner_keeps_received_mail_while_the_guest_is_connected_to_it(town):
+async def test_a_partner_host_keeps_its_copy_of_delivered_mail_even_if_the_guest_is_connected_to_it(
+    town,
+):
     _elm, oak, ina, ben, lot = await seller_and_buyer(town)
     await ina.node.network.connect(oak.node.network.addresses()[0])
     await trio.sleep(20)
@@ -321,7 +333,7 @@ async def test_a_partner_keeps_received_mail_while_the_guest_is_connected_to_it(
 
 
 @story
-async def test_a_moved_guests_old_backup_makes_way_when_space_is_short(town, monkeypatch):
+async def test_a_moved_guests_old_backup_is_evicted_when_backup_storage_is_full(town, monkeypatch):
     elm, oak = await town.community("Elm", "Oak")
     ina = await town.guest("Ina", elm)
     await publish(ina.node, 30)
@@ -339,7 +351,9 @@ async def test_a_moved_guests_old_backup_makes_way_when_space_is_short(town, mon
 
 
 @story
-async def test_both_parties_are_told_to_repeat_a_request_that_was_not_accepted(town):
+async def test_both_parties_are_told_to_repeat_a_pending_request_after_the_seller_changes_host(
+    town,
+):
     elm, oak, ina, ben, lot = await seller_and_buyer(town)
     await ben.node.trading.trade_service.propose(lot, None)
     await trio.sleep(3)
@@ -365,7 +379,8 @@ async def moved_during_a_trade(town, movers, *, is_accepted):
     await trio.sleep(70)
     for machine in (elm, *map(guests.get, movers)):
         await machine.crash()
-    for name in guests.keys() - movers:  # a host that is cut off signs only after a visit
+    # On a host that is cut off, a guest's node signs only after the guest opens the web app.
+    for name in guests.keys() - movers:
         for callback in guests[name].node.part(Hosted).on_visit:
             callback("GET")
     for name in movers:
@@ -387,7 +402,9 @@ MOVERS = [("Anna", "Bo"), ("Bo", "Anna"), ("Anna",), ("Bo",)]
 
 @pytest.mark.parametrize("movers", MOVERS, ids="-".join)
 @story
-async def test_an_agreed_trade_continues_once_whoever_moves(town, movers):
+async def test_an_agreed_trade_continues_as_one_new_trade_after_either_party_changes_host(
+    town, movers
+):
     oak, anna, bo, old = await moved_during_a_trade(town, movers, is_accepted=True)
     (new,) = open_trades(bo)
     for guest in (anna, bo):
@@ -417,7 +434,9 @@ async def test_an_agreed_trade_continues_once_whoever_moves(town, movers):
 
 @pytest.mark.parametrize("movers", MOVERS, ids="-".join)
 @story
-async def test_an_unanswered_request_ends_and_can_be_repeated_whoever_moves(town, movers):
+async def test_a_pending_trade_request_ends_and_can_be_repeated_after_either_party_changes_host(
+    town, movers
+):
     _oak, anna, bo, old = await moved_during_a_trade(town, movers, is_accepted=False)
     for guest in (anna, bo):
         assert (await guest.api.get(f"/v1/trades/{old.id.hex()}"))["view"]["stage"] == "ended"
@@ -433,11 +452,13 @@ async def test_an_unanswered_request_ends_and_can_be_repeated_whoever_moves(town
 
 
 @story
-async def test_a_full_node_runs_one_recovery_per_guest_and_can_resume_it(town, monkeypatch):
+async def test_a_host_at_capacity_accepts_a_guest_recovery_but_only_one_per_guest_at_a_time(
+    town, monkeypatch
+):
     elm, oak = await town.community("Elm", "Oak")
     ina, guests = await town.guest("Ina", elm), Guests(oak.home.path)
     monkeypatch.setattr(_capacity, "guests_max", lambda _guests: 0)
-    monkeypatch.setattr(signup, "check_space", bool)  # the test machine may be short of it
+    monkeypatch.setattr(signup, "check_space", bool)  # the test machine's disk may be full
     app = Starlette(routes=signup.SignupPage(guests, "", None).routes())
     browser = httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://oak.example")
 

@@ -146,16 +146,16 @@ def test_a_guest_can_upload_only_one_form_with_photos_at_a_time(
 ) -> None:
     spool, pid = ada.guests.path / ".uploads", ada.wait_for_guest("Max")
 
-    def on_their_way() -> int:
+    def uploads_in_progress() -> int:
         """Return the number of uploads in progress, which are unlinked temporary files."""
         opened = (one.readlink() for one in Path(f"/proc/{pid}/fd").iterdir() if one.is_symlink())
         return sum(one.parent == spool and one.name.startswith("#") for one in opened)
 
     forms = [SlowForm(greedy) for _ in range(3)]
-    wait_for("a file", on_their_way)
+    wait_for("a file", uploads_in_progress)
     assert SlowForm(other).finish() == 303
     assert greedy.get("/node/phone").status == 200
-    assert on_their_way() == 1
+    assert uploads_in_progress() == 1
     with ThreadPoolExecutor() as sending:
         assert {*sending.map(SlowForm.finish, forms)} == {303}
 
@@ -173,14 +173,14 @@ def test_rejected_offer_forms_store_a_limited_number_of_photos_and_other_forms_s
         kind = {"Content-Type": "multipart/form-data; boundary=end", "Cookie": greedy.cookie}
         return ask(greedy.origin, path, b"".join([*parts, b"--end--\r\n"]), **kind)
 
-    def kept() -> int:
+    def stored_photo_count() -> int:
         return len([*ada.guests.home("Max").pictures_path.glob("*.large.own")])
 
     assert send("/node/phone", 0).status == 400
-    assert kept() == 0
+    assert stored_photo_count() == 0
     for first in range(0, PHOTOS_HANDED_IN_MAX + PICTURES_MAX, PICTURES_MAX):
         assert send("/offer", *range(first, first + PICTURES_MAX)).status == 422
-    assert kept() == PHOTOS_HANDED_IN_MAX
+    assert stored_photo_count() == PHOTOS_HANDED_IN_MAX
 
 
 def photo(shade: int) -> bytes:

@@ -44,7 +44,9 @@ def test_every_setting_is_either_chosen_by_the_guest_or_fixed() -> None:
     assert not set(_CHOSEN) & _FIXED_SETTINGS.keys()
 
 
-def test_imported_settings_lose_their_commands_folders_and_addresses(tmp_path: Path) -> None:
+def test_a_guests_imported_settings_are_stripped_of_commands_folders_and_network_addresses(
+    tmp_path: Path,
+) -> None:
     brought = Config(
         name="Eva",
         cell="881969c9b7fffff",

@@ -23,7 +23,7 @@ def test_the_retry_delay_after_a_failed_certificate_order_doubles_up_to_six_hour
     assert delays == [NOW + timedelta(minutes=wait) for wait in (15, 30, 60, 120, 240, 360, 360)]
 
 
-def test_the_operator_cannot_use_up_the_authoritys_five_validations_an_hour() -> None:
+def test_manual_certificate_retries_stop_before_the_acme_limit_of_five_failures_an_hour() -> None:
     backoff = OrderBackoff()
     for minute in range(4):
         now = NOW + timedelta(minutes=minute)
@@ -32,7 +32,7 @@ def test_the_operator_cannot_use_up_the_authoritys_five_validations_an_hour() ->
     assert backoff.next_attempt(now, is_requested=True) == NOW + timedelta(hours=1)
 
 
-def test_retry_after_applies_to_every_attempt_until_the_settings_change() -> None:
+def test_retry_after_delays_both_manual_and_automatic_orders_until_the_settings_change() -> None:
     config = Config(name="Ada", cell=CELL, guests_domain="market.example.org")
     error = OrderError(Cause.RATE_LIMIT)
     error.retry_after = timedelta(days=2)

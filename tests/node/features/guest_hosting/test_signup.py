@@ -56,7 +56,9 @@ def test_many_forged_cookies_cause_only_one_scan_of_the_guests(
     assert len(looks) == 1
 
 
-def test_a_stale_leaving_marker_does_not_stop_a_new_guest_of_the_same_name(tmp_path: Path) -> None:
+def test_a_departed_guests_leftover_marker_file_does_not_block_a_new_guest_of_the_same_name(
+    tmp_path: Path,
+) -> None:
     guests = Guests(tmp_path)
     guests.invite("Eva", 1)
     (tmp_path / "guests" / ".leaving" / "Eva").touch()
@@ -80,7 +82,7 @@ async def test_only_one_backup_upload_per_link_is_buffered_at_a_time(tmp_path: P
         "headers": [],
     }
 
-    async def bring(receive: Callable[[], Awaitable[Any]]) -> bytes:
+    async def upload(receive: Callable[[], Awaitable[Any]]) -> bytes:
         sent: list[Any] = []
 
         async def send(message: Any) -> None:
@@ -93,11 +95,11 @@ async def test_only_one_backup_upload_per_link_is_buffered_at_a_time(tmp_path: P
         return {"type": "http.request", "body": b"", "more_body": False}
 
     async with trio.open_nursery() as nursery:
-        nursery.start_soon(bring, trio.sleep_forever)
+        nursery.start_soon(upload, trio.sleep_forever)
         await trio.testing.wait_all_tasks_blocked()
-        assert b"Too many requests" in await bring(nothing)
+        assert b"Too many requests" in await upload(nothing)
         nursery.cancel_scope.cancel()
-    assert b"Too many requests" not in await bring(nothing)
+    assert b"Too many requests" not in await upload(nothing)
 
 
 async def test_the_session_is_stored_before_the_guests_node_can_start(tmp_path, monkeypatch):

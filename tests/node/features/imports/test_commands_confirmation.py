@@ -71,7 +71,7 @@ def own(one: Neighbour, capsys: Capture) -> dict[str, dict[str, Any]]:
     return found
 
 
-def asked(one: Neighbour, capsys: Capture, answer: str, *words: str) -> str:
+def run_with_answer(one: Neighbour, capsys: Capture, answer: str, *words: str) -> str:
     """Run a CLI command with `answer` typed at its prompts, and return stdout and stderr."""
     capsys.readouterr()
     with pytest.MonkeyPatch.context() as patch:
@@ -87,25 +87,25 @@ def test_import_asks_for_confirmation_for_a_new_file_but_not_for_a_known_file(
     file = tmp_path / "export.csv"
     file.write_text("name,amount,price,lend,text\nKite,3,7 EUR,,Green\nSaw,1,2 EUR,1 day,\n")
     for words in (("import", str(file)), ("watch", str(tmp_path))):
-        shown = asked(fresh, capsys, "\n", *words)
+        shown = run_with_answer(fresh, capsys, "\n", *words)
         assert "Kite, 3 pc, 7.00 EUR each\n    Green\n  Saw, to borrow for" in shown
     assert not own(fresh, capsys)
     assert fresh.says(capsys, "watch")["folder"] is None
-    assert "2 added" in asked(fresh, capsys, "y\n", "import", str(file))
+    assert "2 added" in run_with_answer(fresh, capsys, "y\n", "import", str(file))
     file.write_text(file.read_text().replace("Kite,3", "Kite,2"))
-    assert "Publish these listings?" not in asked(fresh, capsys, "", "import", str(file))
+    assert "Publish these listings?" not in run_with_answer(fresh, capsys, "", "import", str(file))
     assert own(fresh, capsys)["Kite"]["remaining"] == 2
 
     file.write_text(BANK)  # the file name does not make it trusted
     assert "bank statement" in fresh.refuses(capsys, 4, "import", str(file))
     assert "bank statement" in fresh.refuses(capsys, 4, "import", str(file), "--again")
     assert "bank statement" in fresh.says(capsys, "import", str(file), "--dry-run")["doubt"]
-    assert "bank statement" in asked(fresh, capsys, "n\n", "import", str(file))
+    assert "bank statement" in run_with_answer(fresh, capsys, "n\n", "import", str(file))
     assert "Employer" not in own(fresh, capsys)
     assert fresh.says(capsys, "import", str(file), "--yes")["new"] == 1
     assert fresh.says(capsys, "import", str(file))["same"] == 1
     for _ in range(3):
-        asked(fresh, capsys, "", "import", "--undo", "--yes")
+        run_with_answer(fresh, capsys, "", "import", "--undo", "--yes")
     assert not own(fresh, capsys)
 
 
@@ -230,12 +230,14 @@ def test_the_import_prompt_lists_the_photos_and_skips_those_outside_the_files_fo
     rows = (f"Vase {at},2 EUR,{name}\n" for at, name in enumerate(names))
     (folder / "vases.csv").write_text("name,price,photo\n" + "".join(rows))
     for words in (("watch", str(folder)), ("import", str(folder / "vases.csv"))):
-        assert "from the same folder (1): own.png\n" in asked(fresh, capsys, "n\n", *words)
-    assert "5 photos were skipped" in asked(fresh, capsys, "y\n", *words)
+        assert "from the same folder (1): own.png\n" in run_with_answer(
+            fresh, capsys, "n\n", *words
+        )
+    assert "5 photos were skipped" in run_with_answer(fresh, capsys, "y\n", *words)
     lots = own(fresh, capsys).items()
     assert [name for name, lot in lots if "Vase" in name and lot["pictures"]] == ["Vase 5"]
     fresh.says(capsys, "import", "--undo")
-    assert "Publish these listings?" in asked(
+    assert "Publish these listings?" in run_with_answer(
         fresh, capsys, "n\n", *words
     )  # after an undo, the file is new again
 
@@ -255,14 +257,14 @@ def test_a_table_over_the_row_limit_is_refused_before_it_is_fully_read(
         return read(reader, row)
 
     monkeypatch.setattr(RowReader, "read", until_broken_off)
-    assert "this file has about 15,000." in asked(anna, capsys, "", "import", str(file))
+    assert "this file has about 15,000." in run_with_answer(anna, capsys, "", "import", str(file))
     anna.says(capsys, "import", "--undo")
 
 
 def test_renaming_a_sensor_keeps_its_linked_item_and_its_public_key(
     anna: Neighbour, capsys: Capture, tmp_path: Path
 ) -> None:
-    def said(*words: str) -> tuple[str, bool, bytes | None]:
+    def sensor_settings(*words: str) -> tuple[str, bool, bytes | None]:
         anna.says(capsys, "sensor", "add", "shelf", *words)
         with closing(sqlite3.connect(anna.path / "series.db")) as db:
             (raw,) = db.execute("SELECT said FROM sensors").fetchone()
@@ -272,10 +274,10 @@ def test_renaming_a_sensor_keeps_its_linked_item_and_its_public_key(
     (tmp_path / "things.csv").write_text("name,amount\nVinegar,1 l\n")
     anna.says(capsys, "thing", "import", str(tmp_path / "things.csv"))
     key = SigningKey(bytes(32)).public
-    said("--measures", "level", "--thing", "vinegar", "--key", key.hex())
-    assert said("--name", "Jar") == ("Jar", True, key)
-    assert said("--thing", "") == ("Jar", False, key)
-    assert said("--key", "") == ("Jar", False, None)
+    sensor_settings("--measures", "level", "--thing", "vinegar", "--key", key.hex())
+    assert sensor_settings("--name", "Jar") == ("Jar", True, key)
+    assert sensor_settings("--thing", "") == ("Jar", False, key)
+    assert sensor_settings("--key", "") == ("Jar", False, None)
 
 
 def test_the_prompt_lists_skipped_rows_and_reimporting_an_export_is_a_no_op(
@@ -283,7 +285,9 @@ def test_the_prompt_lists_skipped_rows_and_reimporting_an_export_is_a_no_op(
 ) -> None:
     file, copy = tmp_path / "shop.csv", tmp_path / "copy.csv"
     file.write_text("name,amount,price\nMug,4,8 EUR\nCup,0,2 EUR\nJug,1,\n")
-    shown = asked(fresh, capsys, "y\n", "import", str(file)).partition("Publish these listings?")[0]
+    shown = run_with_answer(fresh, capsys, "y\n", "import", str(file)).partition(
+        "Publish these listings?"
+    )[0]
     assert "sold out or hidden: 1\n" in shown
     assert "\n  line 4: " in shown
     mug = own(fresh, capsys)["Mug"]

@@ -31,7 +31,7 @@ def on_offer(anna: Neighbour, capsys: Capture) -> dict[str, tuple[int, int]]:
     return {one["name"]: (one["remaining"], one["price"]["minor"]) for one in lots}
 
 
-def told(anna: Neighbour, capsys: Capture, *words: str) -> str:
+def run_cli(anna: Neighbour, capsys: Capture, *words: str) -> str:
     """Run a CLI command, assert that it succeeds, and return its stderr and stdout."""
     capsys.readouterr()
     assert run([*words, "--home", str(anna.path)]) == 0
@@ -46,26 +46,26 @@ def test_successive_shop_files_add_change_and_close_listings(
     monday.write_text(
         f"{HEAD}Black kite,9,7 EUR\nWhite kite,4,8 EUR\nPink kite,4,8 EUR\nTop,1,1 EUR"
     )
-    assert "4 added" in told(anna, capsys, "import", str(monday))
+    assert "4 added" in run_cli(anna, capsys, "import", str(monday))
     tuesday.write_text(
         f"{HEAD}Black kite,5,7 EUR\nWhite kite,4,6 EUR\nPink kite,0,8 EUR\nYoyo,2,3 EUR"
     )
 
-    plan = told(anna, capsys, "import", str(tuesday), "--dry-run")
+    plan = run_cli(anna, capsys, "import", str(tuesday), "--dry-run")
     assert "new: Yoyo, 2 pc, 3.00 EUR each" in plan
     assert "changed: White kite, 4 pc, 6.00 EUR each" in plan
     assert "would close: Pink kite" in plan
-    shown = told(anna, capsys, "import", *str(tuesday).split())
+    shown = run_cli(anna, capsys, "import", *str(tuesday).split())
     assert "has the same items as products of monday.csv" in shown
     assert "No longer in this file but still open (1 listing)" in shown
     assert "Top" in shown
     after = {"Black kite": (5, 700), "White kite": (4, 600), "Yoyo": (2, 300), "Top": (1, 100)}
     assert on_offer(anna, capsys) == after
 
-    assert "Closed 1 listing" in told(anna, capsys, "import", str(tuesday), "--all-of-it")
+    assert "Closed 1 listing" in run_cli(anna, capsys, "import", str(tuesday), "--all-of-it")
     assert "Top" not in on_offer(anna, capsys)
     anna.says(capsys, "close", "Yoyo")
-    assert "you closed them or they sold out: 1." in told(anna, capsys, "import", str(tuesday))
+    assert "you closed them or they sold out: 1." in run_cli(anna, capsys, "import", str(tuesday))
     anna.says(capsys, "resume", "Yoyo")
     assert anna.says(capsys, "import", str(tuesday))["off"] == 0
 
@@ -83,6 +83,6 @@ def test_listing_export_includes_every_offer_when_there_are_over_a_thousand(
     table = tmp_path / "jars.csv"
     table.write_text(HEAD + "".join(f"Jar {number},3,2 EUR\n" for number in range(1100)))
     anna.says(capsys, "import", str(table))
-    lines = told(anna, capsys, "export", "--csv").splitlines()
+    lines = run_cli(anna, capsys, "export", "--csv").splitlines()
     assert len({line for line in lines if "Jar " in line}) == 1100
     anna.says(capsys, "import", "--undo")

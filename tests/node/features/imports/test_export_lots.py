@@ -90,7 +90,7 @@ def read(path: Path) -> list[LotDraft]:
     return drafts
 
 
-def written(folder: Path, form: str, *lots: dict[str, Any]) -> Path:
+def write_export(folder: Path, form: str, *lots: dict[str, Any]) -> Path:
     path = folder / f"lots.{form}"
     said = table(lots, NOW_MS) if form == "csv" else json.dumps(schemaorg(lots, NOW_MS))
     path.write_text(said, encoding="utf-8")
@@ -99,7 +99,7 @@ def written(folder: Path, form: str, *lots: dict[str, Any]) -> Path:
 
 @pytest.mark.parametrize("form", ["jsonld", "csv"])
 def test_exported_listings_round_trip_through_import(form: str, tmp_path: Path) -> None:
-    eggs, oil = read(written(tmp_path, form, EGGS, OIL))
+    eggs, oil = read(write_export(tmp_path, form, EGGS, OIL))
     offer, request = eggs.payload, oil.payload
     assert isinstance(offer, Offer)
     assert isinstance(request, Request)
@@ -127,7 +127,7 @@ def test_a_transport_offer_keeps_its_destination_through_export_and_import(
     form: str, tmp_path: Path
 ) -> None:
     to = cell_text(cell_at(52.09, 5.12))
-    (boot,) = read(written(tmp_path, form, EGGS | {"category": "carriage", "carry_to": to}))
+    (boot,) = read(write_export(tmp_path, form, EGGS | {"category": "carriage", "carry_to": to}))
     assert lot_of(boot)["carry_to"] == to
     # Without the destination, it would be an offer of goods.
     draft = draft_of(read_listed(lot_of(boot)), CELL, NOW_MS)

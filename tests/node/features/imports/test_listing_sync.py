@@ -132,7 +132,9 @@ async def test_a_new_amount_updates_the_stock_and_a_new_price_replaces_the_listi
     assert shop.on_offer() == {"Eggs": 4}
 
 
-async def test_a_row_missing_from_a_complete_file_closes_its_listing(shop: Shop) -> None:
+async def test_a_listing_is_closed_if_its_row_is_missing_from_a_file_marked_as_complete(
+    shop: Shop,
+) -> None:
     await shop.take(EGGS, MILK)
     await shop.take(MILK, whole=True)
     assert shop.on_offer() == {"Milk": 1000}
@@ -225,7 +227,7 @@ async def test_a_listings_photos_are_updated_from_the_photo_column_of_a_watched_
     assert await pictures("", "blue") == (blue,)
 
 
-async def test_a_row_in_two_files_is_listed_once_until_both_drop_it(
+async def test_a_row_in_two_files_has_one_listing_that_closes_when_both_files_drop_the_row(
     shop: Shop, tmp_path: Path
 ) -> None:
     folder = tmp_path / "stock"

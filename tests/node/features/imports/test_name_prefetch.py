@@ -29,7 +29,7 @@ NAMES = [
 
 
 def _classifier():
-    """Return a classifier with an empty cache. Teaching it a category gives it its own lexicon."""
+    """Return a classifier with an empty cache. `learn` stops it sharing the default lexicon."""
     classifier = NameClassifier()
     classifier.learn(CORRECTED, "tools")
     return classifier

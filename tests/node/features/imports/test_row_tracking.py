@@ -64,7 +64,7 @@ class BreakingStore(SqliteStore):
         raise LocalError("It broke.")
 
 
-async def opened(path: Path, *, is_new: bool = False) -> tuple[Shop, BreakingStore]:
+async def open_shop(path: Path, *, is_new: bool = False) -> tuple[Shop, BreakingStore]:
     store = BreakingStore(path)
     shop = Shop(store=store)
     if is_new:
@@ -79,7 +79,7 @@ async def shop() -> Shop:
     return made
 
 
-async def bring(shop: Shop, lots: Sequence[dict[str, Any]], run: str = "") -> list[str]:
+async def import_rows(shop: Shop, lots: Sequence[dict[str, Any]], run: str = "") -> list[str]:
     """Import rows in batches of two. `passby listing import` uses batches of 500."""
     rows = list(zip(keys_of(lots), lots, strict=True))
     done: list[str] = []
@@ -100,11 +100,11 @@ def market(shop: Shop) -> Counter[tuple[str, int, int]]:
     return found
 
 
-async def written(path: Path, *files: Sequence[dict[str, Any]]) -> None:
+async def write_ledger(path: Path, *files: Sequence[dict[str, Any]]) -> None:
     """Create a ledger database at `path` by importing each list of rows in turn."""
-    shop, store = await opened(path, is_new=True)
+    shop, store = await open_shop(path, is_new=True)
     for number, lots in enumerate(files):
-        await bring(shop, lots, run=str(number))
+        await import_rows(shop, lots, run=str(number))
     store.close()
 
 
@@ -112,18 +112,18 @@ async def written(path: Path, *files: Sequence[dict[str, Any]]) -> None:
 def ledgers(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return a directory with ledgers from before and after an import."""
     folder = tmp_path_factory.mktemp("ledgers")
-    trio.run(written, folder / "none")
-    trio.run(written, folder / "before", BEFORE)
-    trio.run(written, folder / "after", BEFORE, AFTER)
+    trio.run(write_ledger, folder / "none")
+    trio.run(write_ledger, folder / "before", BEFORE)
+    trio.run(write_ledger, folder / "after", BEFORE, AFTER)
     return folder
 
 
-async def do(shop: Shop, what: str) -> None:
+async def run_step(shop: Shop, what: str) -> None:
     match what:
         case "import":
-            await bring(shop, BEFORE, "0")
+            await import_rows(shop, BEFORE, "0")
         case "import what has changed":
-            await bring(shop, AFTER, "1")
+            await import_rows(shop, AFTER, "1")
         case "take back":
             await ImportUndo(shop.stock, shop.node).take_back("1", is_dry=False)
 
@@ -145,32 +145,32 @@ async def test_a_retry_after_a_failure_at_any_step_applies_each_change_once(
     start, most, wanted = STEPS[what]
     path = tmp_path / "ledger.db"
     shutil.copy(ledgers / start, path)
-    shop, store = await opened(path)
+    shop, store = await open_shop(path)
     store.breaks_at, store.is_written = step, is_written
     with pytest.raises(LocalError, match="It broke"):
-        await do(shop, what)
+        await run_step(shop, what)
     assert store.writes == step
     store.close()
 
-    again, store = await opened(path)
+    again, store = await open_shop(path)
     is_undone = what == "take back" and is_written
     if is_undone:
         with pytest.raises(RefusedError, match="no import"):
-            await do(again, what)
+            await run_step(again, what)
     else:
-        await do(again, what)
+        await run_step(again, what)
     assert store.writes == (0 if is_undone else most - step + (not is_written))
     assert market(again) == wanted
     head = again.node.chains.head_seq(again.node.chains.author)
-    await bring(again, AFTER if wanted is SECOND else BEFORE)
+    await import_rows(again, AFTER if wanted is SECOND else BEFORE)
     assert again.node.chains.head_seq(again.node.chains.author) == head
     store.close()
 
 
 async def test_undo_reverts_imports_one_by_one(shop: Shop) -> None:
     """Also check that a dry run of the undo reports the same result and changes nothing."""
-    await bring(shop, BEFORE, "0")
-    await bring(shop, AFTER, "1")
+    await import_rows(shop, BEFORE, "0")
+    await import_rows(shop, AFTER, "1")
     undo = ImportUndo(shop.stock, shop.node)
     told = await undo.take_back(is_dry=True)
     assert market(shop) == SECOND
@@ -188,15 +188,15 @@ async def test_undo_reverts_imports_one_by_one(shop: Shop) -> None:
 
 async def test_undo_reverts_a_row_that_one_import_changed_twice(shop: Shop) -> None:
     """An import changes a row twice if, for example, its file is reread with another currency."""
-    await bring(shop, [EGGS, MILK], "0")
-    await bring(shop, [EGGS | DEARER, MILK], "0")
+    await import_rows(shop, [EGGS, MILK], "0")
+    await import_rows(shop, [EGGS | DEARER, MILK], "0")
     await ImportUndo(shop.stock, shop.node).take_back(is_dry=False)
     assert not market(shop)
 
 
 async def test_undo_does_not_reopen_a_listing_that_was_closed_since(shop: Shop) -> None:
-    await bring(shop, [EGGS], "0")
-    await bring(shop, [EGGS | DEARER], "1")
+    await import_rows(shop, [EGGS], "0")
+    await import_rows(shop, [EGGS | DEARER], "1")
     (lot,) = map(shop.node.chains.reader.record, shop.lots())
     assert lot is not None
     await close(shop.node.chains, lot)
@@ -227,8 +227,8 @@ async def test_a_new_file_updates_the_amounts_listed_by_an_earlier_one(shop: Sho
 
 
 async def test_undo_preserves_reservations_made_since_the_import(shop: Shop) -> None:
-    await bring(shop, [EGGS], "0")
-    await bring(shop, [EGGS | DEARER], "1")
+    await import_rows(shop, [EGGS], "0")
+    await import_rows(shop, [EGGS | DEARER], "1")
     (lot,) = shop.lots()
     stock = shop.node.chains.reader.lot(lot)
     assert stock is not None
@@ -243,19 +243,19 @@ async def test_undo_preserves_reservations_made_since_the_import(shop: Shop) -> 
 async def test_an_import_reuses_identical_listings_if_its_tracking_records_are_lost(
     shop: Shop,
 ) -> None:
-    await bring(shop, BEFORE)
+    await import_rows(shop, BEFORE)
     listed = market(shop)
     await shop.node.chains.call(lambda store: store.note(NoteChanges(ended_ms=2**62)))
     assert shop.node.chains.reader.listed_rows() == {}
-    assert await bring(shop, BEFORE) == ["same"] * 4
+    assert await import_rows(shop, BEFORE) == ["same"] * 4
     assert market(shop) == listed
-    # A third row with that name has no listing to adopt.
-    assert await bring(shop, [EGGS, EGGS, EGGS]) == ["same", "same", "listed"]
+    # Only two listings exist to be reused, so a third identical row gets a new one.
+    assert await import_rows(shop, [EGGS, EGGS, EGGS]) == ["same", "same", "listed"]
 
 
 async def test_a_row_offered_by_the_users_other_device_is_not_listed_again(shop: Shop) -> None:
     """The duplicate is detected although this device has no record of the other's import."""
-    await bring(shop, [EGGS])
+    await import_rows(shop, [EGGS])
     laptop = Shop(name="laptop")
     await laptop.open()
     phone = shop.node.chains.author
@@ -263,14 +263,14 @@ async def test_a_row_offered_by_the_users_other_device_is_not_listed_again(shop:
     await laptop.node.chains.admit(chain, SignatureCheck.EACH)
     laptop.node.market.own_devices = lambda: frozenset({phone, laptop.node.chains.author})
     with pytest.raises(RefusedError, match="other device"):
-        await bring(laptop, [EGGS])
-    assert await bring(laptop, [TEA]) == ["listed"]
+        await import_rows(laptop, [EGGS])
+    assert await import_rows(laptop, [TEA]) == ["listed"]
 
 
 async def test_importing_an_edited_export_updates_the_original_offers(
     shop: Shop, tmp_path: Path
 ) -> None:
-    await bring(shop, [EGGS, MILK, TEA])
+    await import_rows(shop, [EGGS, MILK, TEA])
     shown = LotsJson(shop.node)
     books = shop.node.market.near(Side.OFFER, own=True, radius_m=1000, limit=100)
     text = table([shown.lot(lot) for lot, _ in books], NOW_MS)
@@ -339,7 +339,7 @@ async def test_a_file_with_too_many_rows_is_refused_before_any_is_listed(
 
 
 async def test_a_dry_run_reports_the_changes_without_applying_them(shop: Shop) -> None:
-    await bring(shop, BEFORE)
+    await import_rows(shop, BEFORE)
     head = shop.node.chains.head_seq(shop.node.chains.author)
     rows = list(zip(keys_of(AFTER), AFTER, strict=True))
     results = await shop.stock.take("shop.csv", rows, is_dry=True)

@@ -36,18 +36,18 @@ def ada(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
     found.start()
     try:
         found.wait_until_up()
-        wait_for("the door", lambda: found.is_answered(door(found)))
+        wait_for("the door", lambda: found.is_answered(gateway_origin(found)))
         yield found
     finally:
         found.stop()
 
 
-def door(ada: Operator) -> str:
+def gateway_origin(ada: Operator) -> str:
     return f"http://{ada.home.config().guests}"
 
 
-def opened(ada: Operator, link: str, form: dict[str, str] | None = None) -> Answer:
-    return ask(door(ada), link.removeprefix(ORIGIN), form, **LED)
+def open_link(ada: Operator, link: str, form: dict[str, str] | None = None) -> Answer:
+    return ask(gateway_origin(ada), link.removeprefix(ORIGIN), form, **LED)
 
 
 @pytest.mark.e2e
@@ -62,50 +62,55 @@ def test_the_invitation_page_shows_offers_and_serves_the_installer_named_in_the_
     made = ada.get("/v1/invitation")
     assert Invite.link_in(made["message"]) == made["link"]
     assert f"{NAME}: {sha256(data).hexdigest()}" in made["message"]
-    page = opened(ada, made["page"])
+    page = open_link(ada, made["page"])
     assert "Ladder &lt;b&gt;" in page.page
     ways = ("Ladder", "Sign up for free", "Double-click", "Install from the command line")
     assert sorted(ways, key=words(page).index) == list(ways)
-    assert opened(ada, f"{made['page']}/{NAME}").page == data.decode()
+    assert open_link(ada, f"{made['page']}/{NAME}").page == data.decode()
     assert owner.get(f"/invite/package/{NAME}").page == data.decode()
-    assert opened(ada, f"{made['page']}/notes.txt").status == 404
-    more = [opened(ada, f"{made['page']}/{NAME}").status for _ in range(DOWNLOADS_PER_HOUR)]
+    assert open_link(ada, f"{made['page']}/notes.txt").status == 404
+    more = [open_link(ada, f"{made['page']}/{NAME}").status for _ in range(DOWNLOADS_PER_HOUR)]
     assert more[-2:] == [200, 429]
-    assert opened(ada, f"{ada.get('/v1/invitation')['page']}/{NAME}").status == 200
+    assert open_link(ada, f"{ada.get('/v1/invitation')['page']}/{NAME}").status == 200
     owner.post("/invite/package")
-    assert opened(ada, f"{made['page']}/{NAME}").status == 404
+    assert open_link(ada, f"{made['page']}/{NAME}").status == 404
 
 
 @pytest.mark.e2e
 def test_an_unknown_link_reveals_nothing_and_allows_no_signup(ada: Operator) -> None:
     page = ada.get("/v1/invitation")["page"]
     wrong = page[:-1] + ("A" if page[-1] != "A" else "B")
-    assert opened(ada, wrong).status == 404
-    assert "Ada" not in words(opened(ada, wrong))
-    assert opened(ada, f"{wrong}/begin", {}).status == 403
+    assert open_link(ada, wrong).status == 404
+    assert "Ada" not in words(open_link(ada, wrong))
+    assert open_link(ada, f"{wrong}/begin", {}).status == 403
 
 
 @pytest.mark.e2e
 def test_an_invitation_admits_one_guest_regardless_of_their_name(ada: Operator) -> None:
     page = ada.get("/v1/invitation")["page"]
-    first, second = (opened(ada, f"{page}/begin", {"thing": "x"}).goes_to for _ in range(2))
-    assert opened(ada, first).status == 404
-    cleo = move_in(door(ada) + second, "Cleo / Tom", **LED)
-    assert opened(ada, f"{page}/begin", {}).status == 403
-    wait_for("the invite to be used", lambda: opened(ada, page).status == 404)
+    first, second = (open_link(ada, f"{page}/begin", {"thing": "x"}).goes_to for _ in range(2))
+    assert open_link(ada, first).status == 404
+    cleo = move_in(gateway_origin(ada) + second, "Cleo / Tom", **LED)
+    assert open_link(ada, f"{page}/begin", {}).status == 403
+    wait_for("the invite to be used", lambda: open_link(ada, page).status == 404)
     (name,) = ada.guests.names()
     assert re.fullmatch("Invited [0-9a-f]+", name)
 
     # A guest cannot submit a recovery phrase or a full backup.
-    assert ask(door(ada), "/node/restore", {}, Cookie=cleo.cookie, **LED).status == 403
-    assert "Page not found" in ask(door(ada), "/node/lost/ab", Cookie=cleo.cookie, **LED).page
+    assert ask(gateway_origin(ada), "/node/restore", {}, Cookie=cleo.cookie, **LED).status == 403
+    assert (
+        "Page not found"
+        in ask(gateway_origin(ada), "/node/lost/ab", Cookie=cleo.cookie, **LED).page
+    )
 
-    # Her own invitations lead to the host's public signup page, not to her node.
-    shown = ask(door(ada), "/invite", Cookie=cleo.cookie, **LED).page
+    # A guest's invitations lead to the host's public signup page, not to the guest's node.
+    shown = ask(gateway_origin(ada), "/invite", Cookie=cleo.cookie, **LED).page
     (hers,) = re.findall(r">(https://elm.example/hello/[^#]+)#passby://join/", shown)
-    assert "Cleo / Tom has invited you" in words(opened(ada, hers))
-    assert "passby://" not in opened(ada, hers).page
-    assert opened(ada, f"{hers}/begin", {"thing": "ab" * 32}).goes_to == f"/come?thing={'ab' * 32}"
+    assert "Cleo / Tom has invited you" in words(open_link(ada, hers))
+    assert "passby://" not in open_link(ada, hers).page
+    assert (
+        open_link(ada, f"{hers}/begin", {"thing": "ab" * 32}).goes_to == f"/come?thing={'ab' * 32}"
+    )
 
 
 @pytest.mark.e2e

@@ -23,7 +23,7 @@ SALT = bytes(16)
 LEAVING = {Fate.USED, Fate.RECYCLED, Fate.WASTED, Fate.HANDED_ON}
 
 
-def life_of(
+def history_of(
     product: Product, amount: int, *later: tuple[int, ItemEventKind, int]
 ) -> list[LifeStep]:
     """Return an item history that starts in year 1, followed by events in given years."""
@@ -46,7 +46,9 @@ def entries(*lives: list[LifeStep], now: int = 3, is_whole: bool = False) -> lis
 
 def test_a_partial_amount_has_a_proportional_weight() -> None:
     found = account(
-        entries(life_of(FLUID, 1000, (2, ItemEventKind.USED, 250), (3, ItemEventKind.WASTED, 50)))
+        entries(
+            history_of(FLUID, 1000, (2, ItemEventKind.USED, 250), (3, ItemEventKind.WASTED, 50))
+        )
     )
     assert {year: figures[Fate.KEPT].grams for year, figures in found.items()} == {
         1: 1000,
@@ -59,21 +61,21 @@ def test_a_partial_amount_has_a_proportional_weight() -> None:
 
 
 def test_items_without_a_weight_are_counted_in_pieces() -> None:
-    cups = life_of(Product(name="Cups"), 6, (1, ItemEventKind.RECYCLED, 2))
-    found = account(entries(cups, life_of(BIKE, 1)))[None]
+    cups = history_of(Product(name="Cups"), 6, (1, ItemEventKind.RECYCLED, 2))
+    found = account(entries(cups, history_of(BIKE, 1)))[None]
     assert found[Fate.KEPT] == AccountFigure(15_000, 5, 4, things=2, unweighed_things=1)
     assert found[Fate.RECYCLED] == AccountFigure(0, 2, 2, things=1, unweighed_things=1)
 
 
 def test_an_item_repaired_twice_in_a_year_counts_once() -> None:
-    bike = life_of(BIKE, 1, (2, ItemEventKind.REPAIRED, 0), (2, ItemEventKind.PART_IN, 0))
+    bike = history_of(BIKE, 1, (2, ItemEventKind.REPAIRED, 0), (2, ItemEventKind.PART_IN, 0))
     found = account(entries(bike))
     assert found[2][Fate.MENDED] == AccountFigure(grams=15_000, pieces=1, things=1)
     assert sum(entry.fate is Fate.MENDED for entry in entries(bike)) == 2
 
 
 def test_a_received_item_counts_from_the_date_of_receipt() -> None:
-    bike = life_of(BIKE, 1, (1, ItemEventKind.REPAIRED, 0), (2, ItemEventKind.RECEIVED, 1))
+    bike = history_of(BIKE, 1, (1, ItemEventKind.REPAIRED, 0), (2, ItemEventKind.RECEIVED, 1))
     found = account(entries(bike))
     assert sorted(year for year in found if year) == [2, 3]
     assert found[None][Fate.CAME].pieces == 1
@@ -84,7 +86,7 @@ def test_a_received_item_counts_from_the_date_of_receipt() -> None:
 
 def test_a_lost_item_is_not_in_use_until_it_is_found() -> None:
     found = account(
-        entries(life_of(BIKE, 1, (2, ItemEventKind.LOST, 0), (3, ItemEventKind.FOUND, 0)))
+        entries(history_of(BIKE, 1, (2, ItemEventKind.LOST, 0), (3, ItemEventKind.FOUND, 0)))
     )
     kept = {year: (f[Fate.KEPT].pieces, f[Fate.LOST].pieces) for year, f in found.items()}
     assert kept == {1: (1, 0), 2: (0, 1), 3: (1, 0), None: (1, 0)}
@@ -107,9 +109,11 @@ def test_a_lost_item_is_not_in_use_until_it_is_found() -> None:
     ),
     st.integers(1, 99),
 )
-def test_amounts_and_weights_are_conserved(gone: list[tuple[ItemEventKind, int]], off: int) -> None:
+def test_kept_and_disposed_amounts_add_up_to_the_acquired_amount_and_weight(
+    gone: list[tuple[ItemEventKind, int]], off: int
+) -> None:
     """Totals must also add up if the item was split into two parts with a shared history."""
-    steps = life_of(FLUID, 200, *((2, kind, much) for kind, much in gone))
+    steps = history_of(FLUID, 200, *((2, kind, much) for kind, much in gone))
     refs = {"prev": steps[-1].id, "at_ms": 2 * YEAR_MS, "said": Detail(), "salt": SALT}
     left = next_step(kind=ItemEventKind.SPLIT, amount=off, **refs)
     new = next_step(kind=ItemEventKind.SPLIT_OFF, amount=off, **refs)

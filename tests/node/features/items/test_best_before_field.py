@@ -8,7 +8,7 @@ from tests.node.web.browsers import Browser, words
 
 
 @pytest.mark.e2e
-def test_a_picked_date_is_shown_again_and_saving_it_unchanged_records_nothing(
+def test_the_best_before_picker_shows_the_saved_date_and_resaving_it_records_no_change(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, _ = both

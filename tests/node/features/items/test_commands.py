@@ -126,7 +126,7 @@ def test_items_survive_a_backup_and_a_copied_data_directory(
     moved = tmp_path / "moved"
     again = tmp_path / "again"
     words = tmp_path / "words.txt"
-    words.write_text(_words_of(tmp_path / "b", capsys))
+    words.write_text(_init_and_get_phrase(tmp_path / "b", capsys))
     bo = _neighbour_at(tmp_path / "b")
     try:
         assert bo.up()[0] == 0
@@ -144,7 +144,7 @@ def test_items_survive_a_backup_and_a_copied_data_directory(
         assert new.says(capsys, *restored)["entries"]
         assert new.up()[0] == 0
         assert history(new, capsys, "bike") == ["registered"]
-        # The new device offers it now, and the old device's entries remain valid.
+        # The restored device offers the item, and the old device's entries remain valid.
         eva = Neighbour(tmp_path / "e", "Eva", "52.375,4.884")
         assert eva.up()[0] == 0
         join(new, eva)
@@ -154,18 +154,18 @@ def test_items_survive_a_backup_and_a_copied_data_directory(
         assert (seen["owners"], seen["product"]["name"]) == (1, "bike")
         eva.down()
         assert len(new.says(capsys, "thing", "show", "bike")["proven"]) == 1
-        assert _checked(new, capsys)
+        assert _inventory_check_passes(new, capsys)
         new.down()
         Home(again).things_path.write_bytes(b"\x00" * 8192)
         assert new.up()[0] == 0
         assert "things.db" in new.shows(capsys, "status")
-        assert not _checked(new, capsys)
+        assert not _inventory_check_passes(new, capsys)
     finally:
         for each in (bo, *map(_neighbour_at, (moved, again, tmp_path / "e"))):
             each.down()
 
 
-def _checked(one: Neighbour, capsys: Capture) -> bool:
+def _inventory_check_passes(one: Neighbour, capsys: Capture) -> bool:
     """Return whether the `doctor` check of the inventory passes, ignoring other checks."""
     capsys.readouterr()
     one.code("doctor")
@@ -180,7 +180,7 @@ def _neighbour_at(path: Path) -> Neighbour:
     return one
 
 
-def _words_of(path: Path, capsys: Capture) -> str:
+def _init_and_get_phrase(path: Path, capsys: Capture) -> str:
     """Create a data directory and return its recovery phrase."""
     found: Any = _neighbour_at(path).says(
         capsys, "init", "--at", "52.377,4.884", "--name", "Bo", "--yes",

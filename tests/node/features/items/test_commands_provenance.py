@@ -83,7 +83,7 @@ def test_an_item_with_a_copied_serial_code_is_flagged_and_the_makers_original_is
     genuine = told(bo, capsys, "thing history mustard")
     assert "number 1 is genuine, and the item's history starts with Anna" in genuine
     assert "this exact item" not in genuine
-    assert told(bo, capsys, "find mustard").count("twice") == 1  # his own listing
+    assert told(bo, capsys, "find mustard").count("twice") == 1  # only Bo's own listing is flagged
     # Non-interactive use is not prompted.
     assert anna.says(capsys, "buy", "mustard", "--yes")["state"] == "PROPOSED"
 

@@ -58,7 +58,7 @@ async def got(home: Household) -> OwnThing:
     return here()[-1]
 
 
-async def looked_at_again(*homes: Household) -> None:
+async def reprocess_trades(*homes: Household) -> None:
     """Make the nodes reprocess all their trades, as they do at startup."""
     for home in homes:
         hands = home.changing_hands
@@ -130,7 +130,7 @@ async def test_a_returned_item_is_back_in_the_sellers_inventory(lane: Street) ->
     await ben.participant.trading.trade_service.give_back(trade, code)
     await eventually(lambda: ann.things.get(bottle.id).is_here)
     await eventually(lambda: not ben.things.get(bottle.id).is_here)
-    await looked_at_again(ann, ben)
+    await reprocess_trades(ann, ben)
     assert [one.life.amount for one in ann.things.every()] == [0, 946]
     assert [one.life.amount for one in ben.things.every()] == [0]
     found = await ann.things.history(await ann.things.publish(ann.things.get(bottle.id)))
@@ -143,7 +143,7 @@ async def test_a_deleted_item_is_not_recreated_from_its_trade(lane: Street) -> N
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
     await handed(ann, ben, await offered(ann, bottle), 946)
     await ben.things.forget([await got(ben)])
-    await looked_at_again(ben)
+    await reprocess_trades(ben)
     assert list(ben.things.every()) == []
 
 
@@ -161,7 +161,7 @@ async def test_returning_a_merged_item_returns_only_the_purchased_amount(lane: S
     assert code is not None
     await ben.participant.trading.trade_service.give_back(trade, code)
     await eventually(lambda: ben.things.get(mixed.id).life.amount == 2000)
-    await looked_at_again(ben)
+    await reprocess_trades(ben)
     assert ben.things.get(mixed.id).life.amount == 2000
 
 

@@ -24,7 +24,7 @@ def server() -> Iterator[FactsServer]:
         yield found
 
 
-class Hands:
+class ManualClock:
     """A manually advanced clock."""
 
     now_ms = 1_798_000_000_000
@@ -33,13 +33,13 @@ class Hands:
         return self.now_ms
 
 
-def facts_of(server: FactsServer, path: Path, clock: Hands) -> FoodFacts:
+def facts_of(server: FactsServer, path: Path, clock: ManualClock) -> FoodFacts:
     kept = PrivateFile(path / "facts.json", dict[str, ProductFacts], {})
     return FoodFacts(kept, clock, server.url, at_home=True)
 
 
 async def test_a_product_is_requested_only_once(server: FactsServer, tmp_path: Path) -> None:
-    clock = Hands()
+    clock = ManualClock()
     found = await facts_of(server, tmp_path, clock).about(NUTELLA, "de-AT")
     assert found == ProductFacts(
         name="Nutella",
@@ -59,7 +59,7 @@ async def test_a_product_is_requested_only_once(server: FactsServer, tmp_path: P
 async def test_an_unknown_product_is_requested_again_after_weeks(
     server: FactsServer, tmp_path: Path
 ) -> None:
-    clock = Hands()
+    clock = ManualClock()
     facts = facts_of(server, tmp_path, clock)
     assert await facts.about("4006381333931", "de") is None
     assert await facts.about("4006381333931", "de") is None
@@ -72,7 +72,7 @@ async def test_an_unknown_product_is_requested_again_after_weeks(
 async def test_requests_stay_within_the_per_minute_limit(
     server: FactsServer, tmp_path: Path
 ) -> None:
-    clock = Hands()
+    clock = ManualClock()
     facts = facts_of(server, tmp_path, clock)
     for number in range(FACTS_PER_MINUTE):
         await facts.about(f"{number:013}", "de")
@@ -83,7 +83,7 @@ async def test_requests_stay_within_the_per_minute_limit(
 
 
 async def test_a_server_error_is_not_cached(server: FactsServer, tmp_path: Path) -> None:
-    facts = facts_of(server, tmp_path, Hands())
+    facts = facts_of(server, tmp_path, ManualClock())
     server.status = 503
     assert await facts.about(NUTELLA, "de") is None
     server.status = 0
@@ -93,7 +93,7 @@ async def test_a_server_error_is_not_cached(server: FactsServer, tmp_path: Path)
 async def test_photos_are_fetched_only_from_the_open_food_facts_host(
     server: FactsServer, tmp_path: Path
 ) -> None:
-    facts = facts_of(server, tmp_path, Hands())
+    facts = facts_of(server, tmp_path, ManualClock())
     theirs = ProductFacts(name="Nutella", picture=f"{server.url}/images/front.jpg")
     assert await facts.photo(theirs) == b"a photo"
     port = server.server_port

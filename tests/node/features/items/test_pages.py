@@ -173,7 +173,9 @@ def test_the_item_page_records_a_liquids_remaining_amount_and_splits_off_a_part(
 
 
 @pytest.mark.e2e
-def test_half_a_bottle_goes_to_a_neighbour_with_its_history(both: tuple[Browser, Browser]) -> None:
+def test_selling_part_of_an_item_in_the_web_app_gives_the_buyer_its_history(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     oil = added(anna, "1 litre of chain oil", place="Secret drawer")
     anna.post(f"{oil}/happened", kind="opened")
@@ -183,7 +185,9 @@ def test_half_a_bottle_goes_to_a_neighbour_with_its_history(both: tuple[Browser,
     assert "Chain oil" in anna.read(oil).partition("Your listings")[2]
     assert f'href="{oil}"' in anna.get(path).page
     seen(bo, path.rpartition("/")[2])
-    page = wait_for("its life", lambda: _with(bo.read(path, whole="1"), "1 owner, opened."))
+    page = wait_for(
+        "its life", lambda: _page_if_contains(bo.read(path, whole="1"), "1 owner, opened.")
+    )
     assert "Records verified Details passby just checked" in page
     assert "Secret" not in page
     trade = bo.post(f"{path}/ask", amount="500").goes_to
@@ -196,7 +200,7 @@ def test_half_a_bottle_goes_to_a_neighbour_with_its_history(both: tuple[Browser,
     assert anna.post(f"{trade}/hand-over", code=code).status == 303
     bo.home.wait_for_state(trade_id, "IN_CUSTODY")
     bo.post(f"{trade}/received")
-    got = wait_for("the thing", lambda: _with(bo.read(trade), "History: 2 owners"))
+    got = wait_for("the thing", lambda: _page_if_contains(bo.read(trade), "History: 2 owners"))
     assert "Saved to your items." in got
     assert "Chain oil 500 ml" in bo.read("/things?view=items")
     wait_for("the rest", lambda: "500 ml of 1 l" in anna.read(oil))
@@ -249,7 +253,7 @@ def test_a_forged_history_shows_a_warning_and_an_unavailable_one_does_not() -> N
     assert ("alert" in calm, "when Bo is back online" in calm) == (False, True)
 
 
-def _with(page: str, text: str) -> str:
+def _page_if_contains(page: str, text: str) -> str:
     """Return the page if it contains the text, or an empty string."""
     return page if text in page else ""
 
@@ -267,7 +271,8 @@ def test_a_product_recall_stays_on_the_home_page_until_the_owner_responds(
     told = {"kind": "recall", "maker": "Teaworks", "text": "It leaks."}
     anna.home.post("/v1/own-notices", told | {"gtin": product["gtin"], "batch": "K1"})
     page = wait_for(
-        "the recall", lambda: _with(bo.read("/"), "Recall from Teaworks: Kettle It leaks.")
+        "the recall",
+        lambda: _page_if_contains(bo.read("/"), "Recall from Teaworks: Kettle It leaks."),
     )
     assert "Your turn" in page
     shown = bo.get(kettle)
@@ -313,9 +318,9 @@ def test_the_yearly_summary_counts_and_lists_items_in_use_and_its_image_omits_th
     added(anna, "trombone")
     page = anna.get("/things/year", figure="kept")
     assert "Trombone" in page.page
-    before = _kept(anna.read("/things/year"))
+    before = _in_use_count(anna.read("/things/year"))
     added(anna, "380 wood screws")
-    assert _kept(anna.read("/things/year")) == before + 1
+    assert _in_use_count(anna.read("/things/year")) == before + 1
     assert "380 Wood screws" in anna.read("/things/year", figure="kept")
     (year,) = re.findall(r'src="/things/year/(\d+).svg"', page.page)
     picture = anna.get(f"/things/year/{year}.svg").page
@@ -324,7 +329,7 @@ def test_the_yearly_summary_counts_and_lists_items_in_use_and_its_image_omits_th
     assert "0 kept in use" in anna.read("/things/year", year="1999", figure="what")
 
 
-def _kept(shown: str) -> int:
+def _in_use_count(shown: str) -> int:
     """Return the number of items that the yearly summary shows as in use."""
     (count,) = re.findall(r"(\d+) kept in use", shown)
     return int(count)

@@ -43,7 +43,7 @@ def test_listing_a_recalled_item_needs_confirmation_only_if_its_maker_is_verifie
     above = anna.read(path, whole="1").partition(" History ")[0]
     assert (
         above.count("Anna has recalled this item: Glass.") == 1
-    )  # the offer's own text repeats it
+    )  # count only the warning: the offer's text further down repeats the recall
     assert "The maker, Anna, has only confirmed" in above
     assert "are unverified" in above
 

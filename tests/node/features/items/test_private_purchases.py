@@ -97,7 +97,7 @@ async def test_a_third_party_can_verify_an_items_ownership_across_two_private_sa
 
 
 @pytest.mark.parametrize("forgery", ["none", "own link", "copied"])
-async def test_the_audit_proves_a_false_claim_to_a_private_purchase(lane, forgery):
+async def test_the_audit_detects_a_forged_or_copied_proof_of_a_private_purchase(lane, forgery):
     ann, ben, eve = await lane.settle("ann", "ben", "eve")
     trade, item = await sell_new(ann, ben)
     entries, payload = [], None
@@ -145,7 +145,10 @@ async def test_item_protocol_version_1_does_not_serve_histories_that_need_a_proo
     assert await fetch(ann, linked) == b""
 
 
-async def test_merging_or_installing_a_private_purchase_flags_the_result_as_revealing_it(lane):
+async def test_an_item_that_contains_a_privately_bought_item_is_flagged_as_revealing_the_purchase(
+    lane,
+):
+    """The bought item is either merged into the other item or installed in it as a part."""
     ann, ben = await lane.settle("ann", "ben")
     _, item = await sell_new(ann, ben)
     tank, car, other = await ben.things.add([ThingDraft(product=FLUID, amount=5)] * 3)
@@ -213,7 +216,9 @@ async def test_a_returned_item_is_listed_again_without_naming_its_buyer(lane):
     assert ben.author not in data
 
 
-async def test_a_privately_bought_item_is_lent_privately_and_stays_with_its_owner(lane):
+async def test_lending_a_privately_bought_item_changes_neither_its_owner_nor_the_borrowers_chain(
+    lane,
+):
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
     _, item = await sell_new(ann, ben)
     entry, head = await ben.things.publish(item), cem.participant.chains.head_seq(cem.author)

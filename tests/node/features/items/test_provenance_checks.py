@@ -35,7 +35,7 @@ async def published(house: Household, count: int) -> list[str]:
     return [(await things.publish(one)).hex() for one in added]
 
 
-def judge_of(house: Household) -> ProvenanceChecker:
+def checker_of(house: Household) -> ProvenanceChecker:
     return ProvenanceChecker(house.participant, house.things, house.makers.concerned.recalls)
 
 
@@ -43,7 +43,7 @@ async def test_an_offer_with_someone_elses_history_is_flagged_and_the_real_one_i
     lane: Street,
 ) -> None:
     ann, ben, cy = await lane.settle("ann", "ben", "cy")
-    judge = judge_of(cy)
+    judge = checker_of(cy)
     lane.nursery.start_soon(judge.holders.run)
     (entry,) = await published(ann, 1)
     honest = await ann.list(**BIKE, thing=entry)
@@ -63,7 +63,7 @@ async def test_background_fetches_stay_within_their_budget(
     monkeypatch.setattr(holders, "UNASKED_BURST", 1)
     monkeypatch.setattr(holders, "UNASKED_BYTES_PER_S", 1)
     ann, ben = await lane.settle("ann", "ben")
-    known = judge_of(ben).holders
+    known = checker_of(ben).holders
     lots = [await ann.list(**BIKE, thing=one) for one in await published(ann, 6)]
     await eventually(lambda: all(map(ben.has_lot, lots)))
     for lot in lots:

@@ -22,7 +22,7 @@ from passby.node.features.learning.demand_forecast_models import (
 DAYS, KINDS = 200, 30
 
 
-def street(seed: int = 1) -> Counts:
+def daily_counts(seed: int = 1) -> Counts:
     """Return daily request counts that double at weekends and grow over time."""
     dice = np.random.default_rng(seed)
     day = np.arange(DAYS)[:, None]
@@ -36,12 +36,12 @@ def noise(seed: int) -> Counts:
 
 
 def test_the_model_beats_every_baseline_on_demand_with_a_pattern() -> None:
-    verdict = judged("model", expected_demand, GUESSES, street())
+    verdict = judged("model", expected_demand, GUESSES, daily_counts())
     assert verdict.used == "model"
     model = verdict.scores.pop("model")  # type: ignore[attr-defined]
     assert model.deviance < min(one.deviance for one in verdict.scores.values())
     assert abs(model.bias) < 0.05
-    assert 0.85 < spread_scored(expected_demand, street()).held < 0.95
+    assert 0.85 < spread_scored(expected_demand, daily_counts()).held < 0.95
 
 
 @pytest.mark.slow
@@ -52,7 +52,7 @@ def test_the_forecast_model_is_not_chosen_over_the_baselines_for_purely_random_d
 
 
 def test_no_forecast_is_used_with_too_few_days() -> None:
-    assert judged("model", expected_demand, GUESSES, street()[: DAYS_MIN - 1]).used is None
+    assert judged("model", expected_demand, GUESSES, daily_counts()[: DAYS_MIN - 1]).used is None
 
 
 @pytest.mark.slow
@@ -63,9 +63,9 @@ def test_a_model_that_uses_future_data_is_detected() -> None:
         return expected
 
     for honest in (expected_demand, *GUESSES.values()):
-        check_no_lookahead(honest, street())
+        check_no_lookahead(honest, daily_counts())
     with pytest.raises(LeakError):
-        judged("model", leaks, GUESSES, street())
+        judged("model", leaks, GUESSES, daily_counts())
 
 
 def test_a_new_product_type_is_forecast_from_its_category() -> None:

@@ -11,7 +11,7 @@ from passby.node.features.learning.price_planning import SHARES, PastSales, goes
 HOME, WORK, PARK = 1, 2, 3
 
 
-def test_the_planned_price_falls_over_time_and_a_free_item_goes_faster_than_at_full_price() -> None:
+def test_planned_prices_fall_over_time_and_free_items_are_predicted_to_be_taken_sooner() -> None:
     chances = PastSales().chances()
     planned = plan(chances, 14)
     assert list(planned.shares) == sorted(planned.shares, reverse=True)

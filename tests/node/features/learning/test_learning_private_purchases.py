@@ -65,7 +65,7 @@ def demand_seen_by(household: Household) -> int:
     return sum(learned_by(household).cells.values())
 
 
-async def test_repeated_private_requests_by_one_buyer_do_not_count_as_demand_for_a_bystander(
+async def test_a_third_party_does_not_count_one_buyers_repeated_private_requests_as_demand(
     lane: Street,
 ) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
@@ -78,7 +78,7 @@ async def test_repeated_private_requests_by_one_buyer_do_not_count_as_demand_for
     assert not len(train(cem)[1].kinds)
 
 
-async def test_a_sellers_private_sales_count_once_a_day_and_do_not_establish_local_demand(
+async def test_a_third_party_counts_a_sellers_private_sales_once_a_day_and_infers_no_local_demand(
     lane: Street,
 ) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
@@ -142,7 +142,7 @@ async def test_the_training_process_knows_the_users_own_purchases(tmp_path: Path
         unaware = Learner(home, later, lambda: own)
         await unaware.learn()
         assert not unaware.learned.own
-        # The saved history does not prevent a purchase from being resolved later.
+        # Given the trade index, a later run finds the purchase that the first run had missed.
         learner = Learner(home, later, lambda: own, _trades=lambda: index.of_parties(own))
         await learner.learn()
         assert [event.kind for event in learner.learned.own] == ["food/honey"]

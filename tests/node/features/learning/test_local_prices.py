@@ -22,7 +22,7 @@ from passby.protocol.units import Unit
 @pytest.mark.parametrize(
     ("taken", "basis", "reference"), [(3, "trades", 400), (2, "original", 2000)]
 )
-def test_only_offers_that_found_a_buyer_count_as_trades(
+def test_only_offers_that_found_a_buyer_are_used_as_reference_sales_for_a_suggested_price(
     taken: int, basis: str, reference: int
 ) -> None:
     market = OldMarket()

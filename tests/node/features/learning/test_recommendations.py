@@ -16,23 +16,23 @@ NAPPIES, PUSHCHAIR, DRILL, SAW, BREAD = range(5)
 FAMILY, BUILDER = (NAPPIES, PUSHCHAIR, BREAD), (DRILL, SAW, BREAD)
 
 
-def asked() -> tuple[list[int], list[int]]:
+def sample_requests() -> tuple[list[int], list[int]]:
     """Return sample requests of 20 families and 20 builders, as (user ids, product types)."""
     pairs = [(who, kind) for who in range(40) for kind in (FAMILY if who < 20 else BUILDER)]
     people, kinds = zip(*pairs, strict=True)
     return list(people), list(kinds)
 
 
-def test_a_product_often_requested_with_the_users_own_is_recommended_with_the_reason() -> None:
-    together = learn_together(*asked())
+def test_a_product_that_is_often_requested_with_the_users_products_is_recommended() -> None:
+    together = learn_together(*sample_requests())
     first = together.suggest([NAPPIES, BREAD], 3)[0]
     assert first.kind == PUSHCHAIR
     assert first.because[0] == NAPPIES
-    assert popular(asked()[1], [NAPPIES], 1) == [BREAD]
+    assert popular(sample_requests()[1], [NAPPIES], 1) == [BREAD]
 
 
 def test_unknown_or_empty_input_gives_no_recommendations() -> None:
-    together = learn_together(*asked())
+    together = learn_together(*sample_requests())
     assert together.suggest([99], 3) == []
     assert together.speaks_for(99, [NAPPIES]) == (0.0, ())
     assert learn_together([], []).suggest([NAPPIES], 3) == []

@@ -9,23 +9,23 @@ from passby.node.features.learning.search_counts import COUNT_CAP, noised, poole
 HOMES, CATEGORIES = 40, 20
 
 
-def told(lying: int = 0) -> np.ndarray:  # type: ignore[type-arg]
+def noised_reports(lying: int = 0) -> np.ndarray:  # type: ignore[type-arg]
     dice = np.random.default_rng(5)
     reports = noised(dice.poisson(np.linspace(0.2, 6, CATEGORIES), (HOMES, CATEGORIES)), dice)
     reports[:lying] = COUNT_CAP
     return reports
 
 
-def test_a_tenth_of_extreme_false_reports_barely_moves_the_result() -> None:
-    honest, lied_to = pooled(told()), pooled(told(HOMES // 10))
+def test_pooled_counts_barely_change_if_a_tenth_of_the_reports_are_extreme_and_false() -> None:
+    honest, lied_to = pooled(noised_reports()), pooled(noised_reports(HOMES // 10))
     assert np.abs(honest - np.linspace(0.2, 6, CATEGORIES)).mean() < 0.5
     assert np.abs(lied_to - honest).mean() < 0.2
 
 
 def test_extreme_integers_from_a_peer_do_not_distort_the_result() -> None:
-    wild = told()
+    wild = noised_reports()
     wild[0], wild[1] = np.iinfo(np.int64).max, np.iinfo(np.int64).min
-    assert np.abs(pooled(wild) - pooled(told())).mean() < 0.3
+    assert np.abs(pooled(wild) - pooled(noised_reports())).mean() < 0.3
     assert not pooled(np.full((3, CATEGORIES), COUNT_CAP)).any()
 
 

@@ -37,7 +37,7 @@ class Clock:
         return self.ms
 
 
-def searching(clock: Clock, key: SigningKey = KEY) -> OwnSearches:
+def own_searches(clock: Clock, key: SigningKey = KEY) -> OwnSearches:
     draws = iter(range(1, 99))
     return OwnSearches(
         None,
@@ -51,7 +51,7 @@ def searching(clock: Clock, key: SigningKey = KEY) -> OwnSearches:
 
 def test_search_counts_are_shared_only_after_their_period_ends_and_with_unchanging_noise() -> None:
     clock = Clock()
-    own = searching(clock)
+    own = own_searches(clock)
     for _ in range(40):
         own.note("cordless drill")
     own.note("xyzzy")
@@ -66,7 +66,7 @@ def test_search_counts_are_shared_only_after_their_period_ends_and_with_unchangi
     assert own.told() == told
     assert own.counts == {}
     clock.ms += 2 * SEASON_DAYS * DAY_MS
-    assert own.told() == b""  # the season is too old now
+    assert own.told() == b""  # the counting period is now too old to share
 
 
 async def test_peers_learn_the_searched_categories_but_no_search_terms(
@@ -86,7 +86,9 @@ async def test_peers_learn_the_searched_categories_but_no_search_terms(
         pools = []
         for home in homes:
             # The last node reports under another identity, as a Sybil attacker would.
-            own = searching(clock, home.participant.identity.key if home is not homes[-1] else KEY)
+            own = own_searches(
+                clock, home.participant.identity.key if home is not homes[-1] else KEY
+            )
             whose = home.participant.peer_identities
             pools.append(SearchPool(None, home.participant.network, own.told, clock, whose.of))
             for text in SECRETS * 12:

@@ -15,7 +15,7 @@ from passby.node.features.learning.training_data import DAY_MS, LEARN_DAYS, Hist
 from passby.protocol.entry import Record
 
 
-def lively() -> OldMarket:
+def active_market() -> OldMarket:
     """Return a market in which five people offer and request honey."""
     market = OldMarket()
     for number, who in enumerate("abcde"):
@@ -27,7 +27,7 @@ def lively() -> OldMarket:
 
 @pytest.mark.slow
 def test_one_neighbour_cannot_move_the_typical_price_or_the_demand() -> None:
-    market = lively()
+    market = active_market()
     before = market.learnt()
     for number in range(300):
         market.offer("flood", "Honey", 99_900, 0.9 - number / 400)
@@ -42,7 +42,7 @@ def test_one_neighbour_cannot_move_the_typical_price_or_the_demand() -> None:
 
 
 def test_the_users_own_listings_do_not_count_as_local_demand() -> None:
-    market = lively()
+    market = active_market()
     for day in range(30):
         market.ask("me", "Ladder", day + 0.5)
         market.offer("me", "Ladder", 4000, day + 0.4)
@@ -63,7 +63,7 @@ def test_loan_fees_are_kept_separate_from_sale_prices() -> None:
 
 
 def test_an_entry_appended_during_a_read_is_counted_once() -> None:
-    market = lively()
+    market = active_market()
 
     class BusyLedger:
         """A ledger that gets a new entry between reading the heads and the chains."""
@@ -98,7 +98,7 @@ def test_old_events_are_dropped_but_not_by_a_clock_that_is_years_ahead() -> None
 
 
 def test_a_damaged_history_file_is_discarded(tmp_path: Path) -> None:
-    market, path = lively(), tmp_path / "history.npz"
+    market, path = active_market(), tmp_path / "history.npz"
     market.read()
     market.history.save(path)
     whole = path.read_bytes()
@@ -118,7 +118,7 @@ def test_an_empty_market_gives_empty_results() -> None:
 def test_a_listing_whose_product_type_is_known_is_not_classified_again() -> None:
     classified, history = [], History()
     history.read(
-        lively().store,
+        active_market().store,
         lambda side, name, _category: classified.append(side) or name,
         lambda side, _id: "food/honey" if side is Side.OFFER else None,
     )

@@ -64,24 +64,24 @@ def test_a_message_reaches_an_offline_user_through_a_mailbox(
     bo.down()
     anna.says(capsys, "say", trade, "I come at six")
 
-    def held() -> bool:
+    def is_stored() -> bool:
         boxes = hal.says(capsys, "mailbox", "status")["held"]
         return [box["messages"] for box in boxes if box["name"] == "Bo"] == [1]
 
-    until(held)
+    until(is_stored)
     # The holder's process is killed, and still has the mail after a restart.
     status = hal.says(capsys, "status")
     os.kill(Home.open(hal.path).daemon_pid() or 0, signal.SIGKILL)
     until(lambda: Home.open(hal.path).daemon_pid() is None)
     code, _, said = hal.up("--listen", status["addresses"][0].partition("/p2p/")[0])
     assert code == 0, said
-    assert held()
+    assert is_stored()
     assert "(Stored for Bo)" in anna.shows(capsys, "trade", "show", trade)
     anna.down()
     code, _, said = bo.up()
     assert code == 0, said
     until(lambda: "I come at six" in bo.shows(capsys, "trade", "show", trade))
-    until(lambda: not held())
+    until(lambda: not is_stored())
     assert "1 message fetched" in bo.shows(capsys, "mailbox", "status")
     until(lambda: "Hal" in bo.shows(capsys, "peers"))
     assert "Their node is your mailbox" in bo.shows(capsys, "block", "Hal")

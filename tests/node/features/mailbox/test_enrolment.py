@@ -21,9 +21,10 @@ def mailbox(node):
 
 
 @story
-async def test_a_member_announces_the_community_node_as_its_mailbox_once_and_gets_no_backup_storage(
+async def test_joining_a_community_makes_its_node_the_members_mailbox_but_not_a_backup_host(
     world, ann, ben, setup
 ):
+    """The mailbox is announced in the member's chain once, not at every start."""
     for _ in range(2):
         async with visit(ann) as node:
             assert mailbox(node).peer == world.hub.node.network.peer_id
@@ -33,7 +34,7 @@ async def test_a_member_announces_the_community_node_as_its_mailbox_once_and_get
 
 
 @story
-async def test_choosing_no_mailbox_outlasts_a_restart(world, ann, ben, setup):
+async def test_opting_out_of_a_mailbox_survives_a_restart(world, ann, ben, setup):
     async with visit(ann) as node:
         await node.mailbox_client.leave()
     async with visit(ann) as node:

@@ -32,13 +32,15 @@ from passby.protocol.direct_messages import MessageKind, MessageText
 from passby.protocol.mailbox_requests import MailStatus
 
 
-def held(household):
+def stored_mail(household):
     return household.node.mailbox_server.room.all()
 
 
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @story
-async def test_a_newcomers_question_and_its_answer_arrive_once(world, ann, ben, setup):
+async def test_a_question_and_its_reply_each_arrive_once_between_users_never_online_together(
+    world, ann, ben, setup
+):
     lot = await listed(ann)
     async with visit(ben):
         write(ben, ann, lot)
@@ -50,12 +52,14 @@ async def test_a_newcomers_question_and_its_answer_arrive_once(world, ann, ben, 
         assert states(ben, lot) == ["sent", "in"]
     async with visit(ann):
         assert states(ann, lot) == ["in", "sent"]
-    assert held(world.hub) == []
+    assert stored_mail(world.hub) == []
 
 
 @pytest.mark.parametrize("setup", [Setup.INTERMITTENT])
 @story
-async def test_a_neighbour_carries_a_message_across_its_own_restart(world, ann, ben, setup):
+async def test_a_peer_that_stores_a_message_for_an_offline_user_delivers_it_after_a_restart(
+    world, ann, ben, setup
+):
     cem = world.add("Cem")
     async with visit(cem):
         lot = await listed(ann)
@@ -81,8 +85,8 @@ async def test_a_message_is_stored_by_a_limited_number_of_peers_including_the_al
             await stack.enter_async_context(neighbour.online())
         async with visit(ben):
             write(ben, ann, lot)
-    assert len(held(world.hub)) == 1
-    assert 1 <= sum(len(held(neighbour)) for neighbour in neighbours) < COPIES
+    assert len(stored_mail(world.hub)) == 1
+    assert 1 <= sum(len(stored_mail(neighbour)) for neighbour in neighbours) < COPIES
 
 
 @story
@@ -136,7 +140,7 @@ async def test_cancelling_a_trade_withdraws_the_sellers_undelivered_pickup_addre
     assert states(ann, trade) == ["held"]
     async with visit(ann) as node:
         assert not (await node.trading.trade_service.cancel(trade)).called_off
-    assert (states(ann, trade), held(world.hub)) == ([], [])
+    assert (states(ann, trade), stored_mail(world.hub)) == ([], [])
     async with visit(ben):
         assert received(ben, trade) == []
         assert notices(ben) == ["Ann cancelled your reservation of “Brake fluid DOT 4”."]
@@ -148,7 +152,7 @@ async def test_a_node_that_has_opted_out_stores_no_messages_for_other_users(worl
     world.hub.node.part(Admission).turn(on=False)
     async with visit(ben):
         write(ben, ann, lot)
-    assert (states(ben, lot), held(world.hub)) == (["waiting"], [])
+    assert (states(ben, lot), stored_mail(world.hub)) == (["waiting"], [])
 
 
 @pytest.mark.parametrize("setup", ALWAYS_ON)
@@ -186,7 +190,7 @@ async def test_the_buyer_gets_no_pickup_address_if_the_seller_changes_it_and_the
         sent = {stored.message.body.text: stored.state for stored in node.messenger.about(trade)}
         assert sent["2 Other Street"] == "held"
         await node.trading.trade_service.cancel(trade)
-    assert held(world.hub) == []
+    assert stored_mail(world.hub) == []
     async with visit(ben):
         assert received(ben, trade) == []
         assert notices(ben) == ["Ann cancelled your reservation of “Brake fluid DOT 4”."]

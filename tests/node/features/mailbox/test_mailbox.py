@@ -39,7 +39,7 @@ async def confirmed(ann: Household, ben: Household) -> bytes:
     return trade.id
 
 
-def heard(who: Household, about: bytes) -> list[str]:
+def received_texts(who: Household, about: bytes) -> list[str]:
     found = (m for m in who.participant.messenger.heard(MessageKind.SAY) if m.about == about)
     return [message.body.text for message in found if isinstance(message.body, MessageText)]
 
@@ -56,22 +56,22 @@ def sealed_mail(holder: Household, owner: Household) -> list[bytes]:
     return sealed
 
 
-async def lend(holder: Household, owner: Household) -> None:
+async def assign_mailbox(holder: Household, owner: Household) -> None:
     """Make the node `holder` the mailbox of `owner`."""
     holder.participant.mailbox_server.serve(MailboxUsers("named", (owner.author.hex(),)))
     await owner.participant.mailbox_client.use(holder.network.peer_id)
 
 
-def names_box(who: Household, owner: Household) -> bool:
+def knows_mailbox_of(who: Household, owner: Household) -> bool:
     return who.participant.mailbox_client.named_by(owner.author) is not None
 
 
-async def lent(here: Street) -> tuple[Household, Household, Household, bytes]:
+async def trade_with_mailbox(here: Street) -> tuple[Household, Household, Household, bytes]:
     """Return a seller, a buyer, the seller's mailbox node, and the id of a confirmed trade."""
     ann, ben, hal = await here.settle("ann", "ben", "hal")
     trade = await confirmed(ann, ben)
-    await lend(hal, ann)
-    await eventually(lambda: names_box(ben, ann))
+    await assign_mailbox(hal, ann)
+    await eventually(lambda: knows_mailbox_of(ben, ann))
     await eventually(lambda: ann.participant.mailbox_client.fetched.connected)
     return ann, ben, hal, trade
 
@@ -82,7 +82,7 @@ async def test_a_stored_message_is_delivered_while_its_sender_is_offline(
     maker: type[Maker],
 ) -> None:
     async with street(maker()) as here:
-        ann, ben, hal, trade = await lent(here)
+        ann, ben, hal, trade = await trade_with_mailbox(here)
         await ann.stop()
         await eventually(lambda: ann.network.peer_id not in ben.network.peers())
         await MessagesApi(ben.participant).say(trade, "Tomorrow at six?")
@@ -91,21 +91,21 @@ async def test_a_stored_message_is_delivered_while_its_sender_is_offline(
         await ben.stop()
         await ann.start()
         await ann.join(hal)
-        await eventually(lambda: heard(ann, trade) == ["Tomorrow at six?"])
+        await eventually(lambda: received_texts(ann, trade) == ["Tomorrow at six?"])
         await eventually(lambda: not hal.participant.mailbox_server.room.all())
 
 
 async def test_a_sender_learns_from_the_mailbox_that_its_message_was_delivered(
     lane: Street,
 ) -> None:
-    ann, ben, hal, trade = await lent(lane)
+    ann, ben, hal, trade = await trade_with_mailbox(lane)
     await ann.stop()
     await MessagesApi(ben.participant).say(trade, "Psst")
     await eventually(lambda: states(ben, trade) == ["held"])
     await ben.network.disconnect(ann.network.peer_id)
     await ann.start()
     await ann.join(hal)
-    await eventually(lambda: heard(ann, trade) == ["Psst"])
+    await eventually(lambda: received_texts(ann, trade) == ["Psst"])
     await eventually(lambda: not hal.participant.mailbox_server.room.all())
     ben.participant.mailbox_client._last_query_s.clear()
     ben.participant.messenger.look()
@@ -114,7 +114,7 @@ async def test_a_sender_learns_from_the_mailbox_that_its_message_was_delivered(
 
 
 async def test_a_sender_without_peers_dials_the_mailbox_and_then_disconnects(lane: Street) -> None:
-    ann, ben, hal, trade = await lent(lane)
+    ann, ben, hal, trade = await trade_with_mailbox(lane)
     await ann.stop()
     await ben.network.disconnect(hal.network.peer_id)
     await eventually(lambda: not ben.network.peers())
@@ -126,7 +126,7 @@ async def test_a_sender_without_peers_dials_the_mailbox_and_then_disconnects(lan
 
 
 async def test_stored_mail_survives_a_restart_of_the_holder(lane: Street, tmp_path: Path) -> None:
-    ann, ben, hal, trade = await lent(lane)
+    ann, ben, hal, trade = await trade_with_mailbox(lane)
     hal.private = PrivateData(mail_path=tmp_path / "mail", served_path=tmp_path / "served.json")
     await hal.restart(ann, ben)
     hal.participant.mailbox_server.serve(MailboxUsers("vouched"))
@@ -141,7 +141,7 @@ async def test_stored_mail_survives_a_restart_of_the_holder(lane: Street, tmp_pa
     assert len(hal.participant.mailbox_server.room.all()) == 2
     await ann.start()
     await ann.join(hal)
-    await eventually(lambda: sorted(heard(ann, trade)) == ["One", "Two"])
+    await eventually(lambda: sorted(received_texts(ann, trade)) == ["One", "Two"])
     await eventually(lambda: not hal.participant.mailbox_server.room.all())
     await hal.stop()
     assert MailboxStore(tmp_path / "mail", hal.clock).all() == []
@@ -150,7 +150,7 @@ async def test_stored_mail_survives_a_restart_of_the_holder(lane: Street, tmp_pa
 
 
 async def test_mail_is_resent_to_a_mailbox_that_lost_it(lane: Street) -> None:
-    ann, ben, hal, trade = await lent(lane)
+    ann, ben, hal, trade = await trade_with_mailbox(lane)
     await ann.stop()
     await MessagesApi(ben.participant).say(trade, "Psst")
     await eventually(lambda: states(ben, trade) == ["held"])
@@ -161,26 +161,26 @@ async def test_mail_is_resent_to_a_mailbox_that_lost_it(lane: Street) -> None:
     await eventually(lambda: len(hal.participant.mailbox_server.room.held(ann.author)) == 1)
     await ann.start()
     await ann.join(hal)
-    await eventually(lambda: heard(ann, trade) == ["Psst"])
+    await eventually(lambda: received_texts(ann, trade) == ["Psst"])
 
 
 async def test_the_mailbox_forwards_at_once_between_online_but_unconnected_nodes(
     lane: Street,
 ) -> None:
-    ann, ben, _hal, trade = await lent(lane)
+    ann, ben, _hal, trade = await trade_with_mailbox(lane)
     await ben.network.disconnect(ann.network.peer_id)
     await ann.network.disconnect(ben.network.peer_id)
     await MessagesApi(ben.participant).say(trade, "Now?")
-    await eventually(lambda: heard(ann, trade) == ["Now?"])
+    await eventually(lambda: received_texts(ann, trade) == ["Now?"])
 
 
 async def test_a_message_about_an_unknown_trade_waits_until_the_trade_is_synced(
     lane: Street,
 ) -> None:
     ann, ben, hal = await lane.settle("ann", "ben", "hal")
-    await lend(hal, ann)
+    await assign_mailbox(hal, ann)
     lot = await ann.list()
-    await eventually(lambda: ben.has_lot(lot) and names_box(ben, ann))
+    await eventually(lambda: ben.has_lot(lot) and knows_mailbox_of(ben, ann))
     await ann.stop()
     trade = (await ben.participant.trading.trade_service.propose(lot, 473)).id
     await MessagesApi(ben.participant).say(trade, "Is it still sealed?")
@@ -188,16 +188,16 @@ async def test_a_message_about_an_unknown_trade_waits_until_the_trade_is_synced(
     held = sealed_mail(hal, ann)
     await ann.start()
     assert (Status.NOT_NOW, b"") in [await ann.participant.messenger.hear(each) for each in held]
-    assert heard(ann, trade) == []
+    assert received_texts(ann, trade) == []
     await ann.join(hal)
-    await eventually(lambda: heard(ann, trade) == ["Is it still sealed?"])
+    await eventually(lambda: received_texts(ann, trade) == ["Is it still sealed?"])
     await eventually(lambda: not hal.participant.mailbox_server.room.all())
 
 
 async def test_stored_mail_is_also_delivered_directly_once_the_recipient_connects(
     lane: Street,
 ) -> None:
-    ann, ben, hal, trade = await lent(lane)
+    ann, ben, hal, trade = await trade_with_mailbox(lane)
     await MessagesApi(ben.participant).say(trade, "One")
     await eventually(lambda: states(ben, trade) == ["sent"])
     await ann.stop()
@@ -207,13 +207,13 @@ async def test_stored_mail_is_also_delivered_directly_once_the_recipient_connect
     await ann.start()
     await ann.join(ben)
     await eventually(lambda: states(ben, trade) == ["sent", "sent"])
-    assert heard(ann, trade) == ["Two"]  # the first message was only in memory
+    assert received_texts(ann, trade) == ["Two"]  # the first message was only in memory
 
 
 async def test_a_message_written_after_a_restart_is_delivered_directly_if_the_mailbox_goes_offline(
     lane: Street,
 ) -> None:
-    ann, ben, hal, trade = await lent(lane)
+    ann, ben, hal, trade = await trade_with_mailbox(lane)
     await ann.stop()
     await ben.restart(hal)
     await MessagesApi(ben.participant).say(trade, "Psst")
@@ -222,7 +222,7 @@ async def test_a_message_written_after_a_restart_is_delivered_directly_if_the_ma
     await ann.start()
     await ann.join(ben)
     await eventually(lambda: states(ben, trade) == ["sent"])
-    assert heard(ann, trade) == ["Psst"]
+    assert received_texts(ann, trade) == ["Psst"]
 
 
 async def test_stored_mail_is_retried_for_a_recipient_who_lacks_its_trade(
@@ -230,9 +230,9 @@ async def test_stored_mail_is_retried_for_a_recipient_who_lacks_its_trade(
 ) -> None:
     monkeypatch.setattr(messenger, "TALK_RETRY_S", 0.1)
     ann, ben, hal = await lane.settle("ann", "ben", "hal")
-    await lend(hal, ann)
+    await assign_mailbox(hal, ann)
     lot = await ann.list()
-    await eventually(lambda: ben.has_lot(lot) and names_box(ben, ann))
+    await eventually(lambda: ben.has_lot(lot) and knows_mailbox_of(ben, ann))
     await ann.stop()
     trade = (await ben.participant.trading.trade_service.propose(lot, 473)).id
     await MessagesApi(ben.participant).say(trade, "Is it still sealed?")
@@ -241,11 +241,11 @@ async def test_stored_mail_is_retried_for_a_recipient_who_lacks_its_trade(
     await ann.start()
     await ann.join(ben)
     await eventually(lambda: states(ben, trade) == ["sent"])
-    assert heard(ann, trade) == ["Is it still sealed?"]
+    assert received_texts(ann, trade) == ["Is it still sealed?"]
 
 
 async def test_a_withdrawn_message_is_never_delivered(lane: Street) -> None:
-    ann, ben, hal, trade = await lent(lane)
+    ann, ben, hal, trade = await trade_with_mailbox(lane)
     room, messenger = hal.participant.mailbox_server.room, ben.participant.messenger
     await ann.stop()
     for words in ("One", "Two"):
@@ -259,18 +259,18 @@ async def test_a_withdrawn_message_is_never_delivered(lane: Street) -> None:
     await ann.start()
     await ann.join(hal)
     await eventually(lambda: ann.participant.mailbox_client.fetched.connected)
-    assert heard(ann, trade) == []
+    assert received_texts(ann, trade) == []
 
 
 async def test_a_delivered_message_cannot_be_withdrawn(lane: Street) -> None:
-    ann, ben, hal, trade = await lent(lane)
+    ann, ben, hal, trade = await trade_with_mailbox(lane)
     await ann.stop()
     await MessagesApi(ben.participant).say(trade, "One")
     await eventually(lambda: states(ben, trade) == ["held"])
     await ben.network.disconnect(ann.network.peer_id)
     await ann.start()
     await ann.join(hal)
-    await eventually(lambda: heard(ann, trade) == ["One"])
+    await eventually(lambda: received_texts(ann, trade) == ["One"])
     await eventually(lambda: not hal.participant.mailbox_server.room.all())
     ben.participant.messenger.take_back(MessageKind.SAY, trade)
     await eventually(lambda: states(ben, trade) == ["sent"])
@@ -304,20 +304,20 @@ async def test_choosing_changing_and_leaving_a_mailbox_is_recorded_in_the_chain(
         await using.use(hal.network.peer_id)
     with pytest.raises(RefusedError, match="connected"):
         await using.use("12D3KooWnobody")
-    await lend(hal, ann)
+    await assign_mailbox(hal, ann)
     first = using.named_by(ann.author)
     assert first is not None
     assert first.peer == hal.network.peer_id
     assert first.at == (hal.network.addresses()[0],)
-    await lend(ben, ann)
+    await assign_mailbox(ben, ann)
     assert (using.named_by(ann.author) or first).peer == ben.network.peer_id
-    await eventually(lambda: names_box(hal, ann))
+    await eventually(lambda: knows_mailbox_of(hal, ann))
     await using.leave()
     assert using.named_by(ann.author) is None
-    await eventually(lambda: not names_box(hal, ann))
-    await lend(hal, ann)
+    await eventually(lambda: not knows_mailbox_of(hal, ann))
+    await assign_mailbox(hal, ann)
     head = ann.participant.chains.head_seq(ann.author)
-    await lend(hal, ann)
+    await assign_mailbox(hal, ann)
     assert ann.participant.chains.head_seq(ann.author) == head
 
 
@@ -325,7 +325,7 @@ async def test_a_node_switches_to_another_mailbox_when_its_mailbox_stops_serving
     lane: Street,
 ) -> None:
     ann, hal, joe = await lane.settle("ann", "hal", "joe")
-    await lend(hal, ann)
+    await assign_mailbox(hal, ann)
     client = ann.participant.mailbox_client
     await eventually(lambda: client.fetched.connected)
     moved: list[tuple[str, str | None]] = []
@@ -356,10 +356,10 @@ async def test_a_full_mailbox_refuses_new_users_and_keeps_existing_ones(
 
 
 async def test_a_new_mailbox_is_used_as_soon_as_it_is_chosen(lane: Street) -> None:
-    ann, ben, hal, trade = await lent(lane)
+    ann, ben, hal, trade = await trade_with_mailbox(lane)
     ida = await lane.open("ida")
     await ida.join(ann, ben, hal)
-    await lend(ida, ann)
+    await assign_mailbox(ida, ann)
     await eventually(lambda: ann.author in ida.participant.mailbox_server._fetching)
     await eventually(lambda: ann.author not in hal.participant.mailbox_server._fetching)
     await eventually(

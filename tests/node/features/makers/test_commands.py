@@ -55,7 +55,7 @@ def test_a_maker_registers_serial_numbers_and_reaches_their_owners(
     assert "again" in bo.shows(capsys, "thing", "mute", "Anna", "--off")
 
 
-def test_a_batch_is_minted_and_recalled_with_free_text(
+def test_free_text_commands_create_serial_codes_for_a_batch_and_recall_it(
     pair: Pair, capsys: Capture, tmp_path: Path
 ) -> None:
     anna, bo = pair

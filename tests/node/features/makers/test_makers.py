@@ -54,14 +54,14 @@ def recall(**more: object) -> MakerNotice:
     return msgspec.structs.replace(said, **more)
 
 
-async def soon(holds: Callable[[], object]) -> None:
+async def wait_until(holds: Callable[[], object]) -> None:
     """Wait up to an hour of virtual time for a condition."""
     with trio.fail_after(3600):
         while not holds():  # noqa: ASYNC110  # no single event covers a whole network
             await trio.sleep(1)
 
 
-def all_in(folder: Path) -> bytes:
+def file_contents(folder: Path) -> bytes:
     return b"".join(path.read_bytes() for path in folder.iterdir())
 
 
@@ -84,7 +84,7 @@ async def test_a_recall_reaches_an_owner_several_hops_from_the_maker(
     await ben.things.add([bottle(volt, batch="L8")])
     at_cems, at_bens = Ears(cem), Ears(ben)
     await volt.makers.notify(recall(batch="L7"), lane.clock() + DAY_MS)
-    await soon(lambda: at_cems.heard)
+    await wait_until(lambda: at_cems.heard)
     assert at_cems.texts() == ["Do not use it."]
     assert at_cems.heard[0].is_makers_word
     await trio.sleep(60)
@@ -99,16 +99,16 @@ async def test_an_owner_can_answer_a_recall_and_receive_the_makers_reply(
     (thing,) = await cem.things.add([bottle(volt)])
     notice = await volt.makers.notify(recall(), lane.clock() + DAY_MS)
     at_cems = Ears(cem)
-    await soon(lambda: at_cems.heard)
+    await wait_until(lambda: at_cems.heard)
     answers = cem.makers.answers
     await answers.give(notice, thing.id, "Half of it is used. Where can I return it?")
     got = volt.makers.answers.got
-    await soon(lambda: got(notice.id))
+    await wait_until(lambda: got(notice.id))
     ((key, answer),) = got(notice.id).items()
     assert answer.text == "Half of it is used. Where can I return it?"
     assert answer.name != cem.author
     await volt.makers.answers.reply(key, "To any garage.")
-    await soon(lambda: answers.given(notice.id, thing.id).replies)
+    await wait_until(lambda: answers.given(notice.id, thing.id).replies)
     with pytest.raises(LocalError, match="already answered"):
         await answers.give(notice, thing.id, "Again")
 
@@ -122,13 +122,13 @@ async def test_an_unverified_makers_notice_is_shown_only_to_owners_who_trust_it(
     await ben.participant.web_of_trust.vouch(volt.author, stands=True)
     at_anns, at_bens = Ears(ann), Ears(ben)
     await volt.makers.notify(recall(), lane.clock() + DAY_MS)
-    await soon(lambda: at_bens.heard)
+    await wait_until(lambda: at_bens.heard)
     assert not at_bens.heard[0].is_makers_word
     await trio.sleep(60)
     assert not at_anns.heard
 
 
-async def test_a_muted_maker_is_ignored_and_an_item_added_later_gets_its_notice(
+async def test_a_recall_is_hidden_if_its_maker_is_muted_and_shown_if_the_item_is_added_later(
     lane: Street, autojump_clock: MockClock
 ) -> None:
     volt, ann, ben = await in_a_row(lane, "volt", "ann", "ben")
@@ -139,7 +139,7 @@ async def test_a_muted_maker_is_ignored_and_an_item_added_later_gets_its_notice(
     await trio.sleep(60)
     assert not at_bens.heard
     await ben.things.add([bottle(volt)])
-    await soon(lambda: at_bens.heard)
+    await wait_until(lambda: at_bens.heard)
     assert not at_anns.heard
 
 
@@ -150,14 +150,14 @@ async def test_an_answer_to_a_recall_is_delivered_once_an_intermediate_peer_is_b
     (thing,) = await ben.things.add([bottle(volt)])
     notice = await volt.makers.notify(recall(), lane.clock() + DAY_MS)
     at_bens = Ears(ben)
-    await soon(lambda: at_bens.heard)
+    await wait_until(lambda: at_bens.heard)
     lane.maker.world.partition([["ann"]])
     await ben.makers.answers.give(notice, thing.id, "Where?")
     await trio.sleep(300)
     got = volt.makers.answers.got
     assert not got(notice.id)
     lane.maker.world.heal()
-    await soon(lambda: got(notice.id))
+    await wait_until(lambda: got(notice.id))
     assert ann.makers.answers.got(notice.id) == {}
 
 
@@ -177,10 +177,10 @@ async def test_the_makers_files_identify_no_owner(
     (thing,) = await ben.things.add([bottle(volt)])
     notice = await volt.makers.notify(recall(), lane.clock() + DAY_MS)
     at_bens = Ears(ben)
-    await soon(lambda: at_bens.heard)
+    await wait_until(lambda: at_bens.heard)
     await ben.makers.answers.give(notice, thing.id, "Where?")
-    await soon(lambda: volt.makers.answers.got(notice.id))
-    held = all_in(tmp_path)
+    await wait_until(lambda: volt.makers.answers.got(notice.id))
+    held = file_contents(tmp_path)
     assert notice.id in held
     assert volt.author in held
     assert b"ann" in held
@@ -199,11 +199,11 @@ async def test_without_privacy_noise_a_maker_counts_exactly_the_households_that_
     await cem.things.add([bottle(ann)])
     makers = volt.makers
     notice = await makers.notify(recall(), lane.clock() + DAY_MS)
-    await soon(lambda: makers.counting.total(notice.id).homes == 5)
+    await wait_until(lambda: makers.counting.total(notice.id).homes == 5)
     assert makers.counting.total(notice.id).sum == 2
     # Repeated queries would otherwise average out the noise.
     again = await makers.notify(recall(batch=None), lane.clock() + DAY_MS)
-    await soon(lambda: makers.counting.total(again.id).homes == 5)
+    await wait_until(lambda: makers.counting.total(again.id).homes == 5)
     assert makers.counting.total(again.id).sum == 0
 
 
@@ -217,21 +217,22 @@ async def test_a_maker_who_lost_a_device_still_reaches_the_owners(
     laptop = await lane.open("laptop", home=AWAY, of=volt)
     await laptop.join(volt)
     reader = laptop.participant.chains.reader
-    await soon(lambda: reader.log(volt.author, None, 9))
+    await wait_until(lambda: reader.log(volt.author, None, 9))
     await volt.stop()
     await ann.join(laptop)
     at_anns = Ears(ann)
     await laptop.makers.notify(recall(), lane.clock() + DAY_MS)
-    await soon(lambda: at_anns.heard)
+    await wait_until(lambda: at_anns.heard)
     assert at_anns.heard[0].is_makers_word
 
 
 async def test_a_notice_cannot_claim_another_makers_items(
     lane: Street, autojump_clock: MockClock
 ) -> None:
+    """A recall notice is refused if it names a device that belongs to another maker."""
     volt, ann = await in_a_row(lane, "volt", "ann")
     await ann.makers.minting.mint(Product(name="Jam"), ["A1"])
-    await soon(lambda: volt.participant.chains.reader.log(ann.author, None, 9))
+    await wait_until(lambda: volt.participant.chains.reader.log(ann.author, None, 9))
     begun = [owner_contact._begun(one.participant.chains.reader, one.author) for one in (volt, ann)]
     said = recall(certificate=begun[0].certificate, devices=(begun[1],))
     with pytest.raises(RemoteError, match="another maker"):
@@ -256,9 +257,9 @@ async def test_an_undeliverable_reply_is_refused_and_not_recorded(
     (fluid,) = await ann.things.add([bottle(volt)])
     notice = await volt.makers.notify(recall(), volt.clock() + DAY_MS)
     answers = volt.makers.answers
-    await soon(lambda: ann.makers.notices.get(notice.id))
+    await wait_until(lambda: ann.makers.notices.get(notice.id))
     await ann.makers.answers.give(notice, fluid.id, "Which one?")
-    await soon(lambda: answers.got(notice.id))
+    await wait_until(lambda: answers.got(notice.id))
     (key,) = answers.got(notice.id)
     answers._way_back._ways.drop(key)
     with pytest.raises(RefusedError):
@@ -273,7 +274,7 @@ async def test_an_expired_notice_cannot_be_answered(
     (fluid,) = await ann.things.add([bottle(volt)])
     notice = await volt.makers.notify(recall(), volt.clock() + DAY_MS)
     makers = ann.makers
-    await soon(lambda: makers.notices.get(notice.id))
+    await wait_until(lambda: makers.notices.get(notice.id))
     makers.notices._drop(notice.id)
     with pytest.raises(RefusedError):
         await makers.answers.give(notice, fluid.id, "Which one?")
@@ -292,7 +293,7 @@ async def test_a_peer_over_its_rate_limit_is_ignored(
         assert said == answer
 
 
-async def test_the_set_of_notices_known_to_a_peer_is_bounded(lane: Street) -> None:
+async def test_the_record_of_which_notices_a_peer_already_has_is_bounded(lane: Street) -> None:
     volt, ann = await in_a_row(lane, "volt", "ann")
     spreading, peer = ann.participant.maker_notices.spreading, volt.network.peer_id
     notice = await volt.makers.notify(recall(), volt.clock() + DAY_MS)

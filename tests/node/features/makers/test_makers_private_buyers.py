@@ -32,7 +32,7 @@ async def test_a_private_buyer_subscribes_to_refills_and_orders_privately(autoju
 
 
 @pytest.mark.e2e
-def test_a_recall_reaches_a_private_buyer_and_warns_in_the_resale(both):
+def test_a_recall_reaches_a_private_buyer_and_blocks_a_request_for_the_resold_item(both):
     anna, bo = (browser.home for browser in both)
     goods = offer_goods(anna, bo, "private honey")
     trade = "/v1/trades/" + bo.post("/v1/trades", {"lot": goods.lot})["id"]

@@ -44,7 +44,9 @@ def notice(maker: SigningKey, age_h: int, replaces: Sequence[SignedNotice] = ())
     return signed_notice(Record(sign(maker, body), salt, payload))
 
 
-def opened(path: Path | None = None, now_ms: int = NOW_MS) -> tuple[NoticeSet, PersistentMaps]:
+def open_notices(
+    path: Path | None = None, now_ms: int = NOW_MS
+) -> tuple[NoticeSet, PersistentMaps]:
     kept = PersistentMaps(path)
     return NoticeSet(kept, lambda: now_ms, lambda one: one.author == VOLT.public), kept
 
@@ -54,22 +56,22 @@ def texts(notices: NoticeSet) -> list[str]:
 
 
 async def test_notices_survive_a_restart_until_they_expire(tmp_path: Path) -> None:
-    notices, kept = opened(tmp_path / "makers.db")
+    notices, kept = open_notices(tmp_path / "makers.db")
     assert notices.add([notice(VOLT, 2)], "ann") == [notice(VOLT, 2)]
     assert notices.add([notice(VOLT, 2)], "ben") == []
     await kept.save()
     kept.close()
-    again, kept = opened(tmp_path / "makers.db")
+    again, kept = open_notices(tmp_path / "makers.db")
     assert texts(again) == ["2 hours ago"]
     assert again.brought_by(notice(VOLT, 2).id) == "ann"
     kept.close()
-    later, kept = opened(tmp_path / "makers.db", NOW_MS + 2 * HOUR_MS)
+    later, kept = open_notices(tmp_path / "makers.db", NOW_MS + 2 * HOUR_MS)
     assert texts(later) == []
     kept.close()
 
 
 def test_a_maker_can_replace_only_its_own_notices() -> None:
-    notices, _ = opened()
+    notices, _ = open_notices()
     first, other = notice(VOLT, 9), notice(POTTER, 8)
     notices.add([first, other], "ann")
     notices.add([notice(VOLT, 1, [first, other])], "ann")
@@ -79,7 +81,7 @@ def test_a_maker_can_replace_only_its_own_notices() -> None:
 
 def test_only_a_makers_newest_notices_are_kept(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(notice_replication, "NOTICES_OF_MAKER_MAX", 2)
-    notices, _ = opened()
+    notices, _ = open_notices()
     notices.add([notice(VOLT, age) for age in (5, 1, 3)], "ann")
     assert sorted(texts(notices)) == ["1 hours ago", "3 hours ago"]
     # An evicted notice is not accepted again.
@@ -90,7 +92,7 @@ def test_notices_of_unknown_makers_are_evicted_first_from_the_peer_that_sent_the
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(notice_replication, "NOTICES_OF_UNKNOWN_MAX", 3)
-    notices, _ = opened()
+    notices, _ = open_notices()
     notices.add([notice(VOLT, 30)], "ann")
     notices.add([notice(POTTER, 20)], "ben")
     notices.add([notice(STRANGER, age) for age in (4, 3, 2, 1)], "loud")
@@ -98,19 +100,19 @@ def test_notices_of_unknown_makers_are_evicted_first_from_the_peer_that_sent_the
 
 
 def test_a_notice_dated_in_the_future_is_ignored() -> None:
-    notices, _ = opened(now_ms=NOW_MS - HOUR_MS)
+    notices, _ = open_notices(now_ms=NOW_MS - HOUR_MS)
     assert notices.add([notice(VOLT, 0)], "ann") == []
 
 
 async def test_a_damaged_file_is_set_aside_and_notices_are_accepted_again(tmp_path: Path) -> None:
     path = tmp_path / "makers.db"
-    notices, kept = opened(path)
+    notices, kept = open_notices(path)
     notices.add([notice(VOLT, 2)], "ann")
     await kept.save()
     kept.close()
     path.write_bytes(b"no database" * 999)
     with runs_on(tmp_path):
-        again, kept = opened(path)
+        again, kept = open_notices(path)
     assert texts(again) == []
     assert again.add([notice(VOLT, 2)], "ben")
     await kept.save()

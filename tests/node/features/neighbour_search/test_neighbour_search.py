@@ -18,14 +18,14 @@ pytestmark = pytest.mark.e2e
 DISCLOSURE = "Anyone can then learn your IP address and your area to about 250 km²."
 
 
-def typed(node: LocalNode, *words: str) -> str:
+def cli_output(node: LocalNode, *words: str) -> str:
     return run_passby(*words, "--home", str(node.home.path)).stdout
 
 
 def explanations(node: LocalNode, browser: Browser) -> list[str]:
     """Return the text of each CLI command and web page that must explain an empty market."""
     return [
-        *(typed(node, *line.split()) for line in ("status", "book", "book ladder", "matches")),
+        *(cli_output(node, *line.split()) for line in ("status", "book", "book ladder", "matches")),
         *(browser.read("/"), browser.read("/near"), browser.read("/near", q="ladder")),
     ]
 
@@ -51,7 +51,11 @@ def test_an_empty_market_is_explained_as_no_peers_found_no_listings_or_no_peers_
             bo.post("/v1/join", {"address": anna.get("/v1/invite")["link"]})
             empty = "Connected: Bo. No listings from neighbours yet."
             wait_for_situation(anna, empty)
-            for text in (typed(anna, "status"), typed(anna, "book", "ladder"), browser.read("/")):
+            for text in (
+                cli_output(anna, "status"),
+                cli_output(anna, "book", "ladder"),
+                browser.read("/"),
+            ):
                 assert empty in text
                 assert "No neighbours found" not in text
             anna.post("/v1/settings", {"key": "page_home", "value": "127.0.0.1:0"})
@@ -61,14 +65,14 @@ def test_an_empty_market_is_explained_as_no_peers_found_no_listings_or_no_peers_
             seen(browser, listed(Browser(bo), name="Kite"))
             for text in explanations(anna, browser):
                 assert "Connected: Bo" not in text
-            search = json.loads(typed(anna, "status", "--json"))["neighbour_search"]
+            search = json.loads(cli_output(anna, "status", "--json"))["neighbour_search"]
             assert (search["situation"], search["has_listings"]) == ("connected", True)
             assert [(peer["name"], peer["discovered"]) for peer in search["neighbours"]] == [
                 ("Bo", False)
             ]
 
         wait_for_situation(anna, "No neighbours are connected right now.")
-        assert "Check your connection" in typed(anna, "book", "ladder")
+        assert "Check your connection" in cli_output(anna, "book", "ladder")
         assert "Check your connection" in browser.read("/near", q="ladder")
 
 
@@ -76,7 +80,7 @@ def test_only_the_owner_can_turn_on_public_discovery_and_is_told_if_it_cannot_co
     tmp_path: Path,
 ) -> None:
     with closed_server() as server, living(tmp_path, "Anna") as (anna, _):
-        typed(anna, "config", "set", "discovery_servers", server)
+        cli_output(anna, "config", "set", "discovery_servers", server)
         anna.post("/v1/settings", {"key": "page_home", "value": "127.0.0.1:0"})
         wait_for("phone access", lambda: anna.get("/v1/passes")["home_address"])
         for scope in ("look", "door"):
@@ -93,7 +97,7 @@ def test_only_the_owner_can_turn_on_public_discovery_and_is_told_if_it_cannot_co
 
         assert owner.post("/discovery", public_discovery="yes").status == 303
         wait_for("a failure", lambda: anna.get("/v1/discovery")["state"] == "offline")
-        for text in (typed(anna, "status"), typed(anna, "book"), owner.read("/")):
+        for text in (cli_output(anna, "status"), cli_output(anna, "book"), owner.read("/")):
             assert "Can’t search for neighbours right now." in text
             assert "Check your" in text
             assert "Turn on public discovery" not in text

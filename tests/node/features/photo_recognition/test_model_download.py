@@ -34,7 +34,7 @@ class Hub(HTTPServer):
     """Overrides for the next responses: an error status, or else how many bytes to send."""
 
 
-class Answering(BaseHTTPRequestHandler):
+class HubHandler(BaseHTTPRequestHandler):
     """Handles requests for `Hub`, including proxy requests."""
 
     server: Hub
@@ -73,7 +73,7 @@ def hub(monkeypatch: pytest.MonkeyPatch) -> Iterator[Hub]:
     for name in list(os.environ):
         if name.upper().endswith(("_PROXY", "_CA_BUNDLE")) or name.startswith(("HF_", "TRANSF")):
             monkeypatch.delenv(name)
-    with Hub(("127.0.0.1", 0), Answering) as server:
+    with Hub(("127.0.0.1", 0), HubHandler) as server:
         monkeypatch.setenv("HF_ENDPOINT", f"http://127.0.0.1:{server.server_port}/")
         serving = threading.Thread(target=server.serve_forever, args=(0.01,))
         serving.start()
@@ -102,7 +102,7 @@ def failure(file: Path) -> Failed:
     return Failed(raised.value.args[0])
 
 
-def is_whole(file: Path) -> bool:
+def is_complete(file: Path) -> bool:
     with np.load(file) as kept:
         same = [np.allclose(Siglip(kept)[name], one) for name, one in weights().items()]
     return all(same) and list(file.parent.iterdir()) == [file]
@@ -117,7 +117,7 @@ def test_dropped_connections_and_a_busy_server_are_retried(
 ) -> None:
     hub.script = iter([100] * 7 + [0, 429, 408, 503])
     fetch(file, SOURCE)
-    assert is_whole(file)
+    assert is_complete(file)
     assert hub.sent == SOURCE.fetched
     assert pauses == [1] * 7 + [2, 7, 8, 8]
 
@@ -129,7 +129,7 @@ def test_a_download_gives_up_after_repeated_failures_and_the_next_attempt_resume
     hub.script = iter([100, *[step] * 5])
     assert failure(file) is cause
     fetch(file, SOURCE)
-    assert is_whole(file)
+    assert is_complete(file)
     assert hub.sent == SOURCE.fetched
 
 
@@ -137,13 +137,13 @@ def test_a_download_gives_up_after_repeated_failures_and_the_next_attempt_resume
 def test_a_timeout_of_zero_means_the_default(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HF_HUB_DOWNLOAD_TIMEOUT", "0")
     fetch(file, SOURCE)
-    assert is_whole(file)
+    assert is_complete(file)
 
 
 def test_a_mirror_without_range_support_works(hub: Hub, file: Path) -> None:
     hub.knows_ranges = False
     fetch(file, SOURCE)
-    assert is_whole(file)
+    assert is_complete(file)
 
 
 def test_a_download_with_a_wrong_checksum_fails_and_the_next_attempt_starts_over(
@@ -153,7 +153,7 @@ def test_a_download_with_a_wrong_checksum_fails_and_the_next_attempt_starts_over
     assert failure(file) is Failed.CHECKSUM
     hub.data = WHOLE
     fetch(file, SOURCE)
-    assert is_whole(file)
+    assert is_complete(file)
 
 
 @pytest.mark.slow
@@ -162,7 +162,7 @@ def test_a_web_page_served_instead_of_the_model_is_discarded(hub: Hub, file: Pat
     assert failure(file) is Failed.REFUSED
     hub.status = 302
     fetch(file, SOURCE)
-    assert is_whole(file)
+    assert is_complete(file)
 
 
 @pytest.mark.usefixtures("hub")
@@ -185,7 +185,7 @@ def test_concurrent_downloads_both_reject_a_corrupt_model_and_fetch_a_valid_one_
         assert list(pool.map(failure, [file] * 2)) == [Failed.CHECKSUM] * 2
         hub.data, hub.sent = WHOLE, 0
         list(pool.map(fetch, [file] * 2, [SOURCE] * 2))
-    assert is_whole(file)
+    assert is_complete(file)
     assert hub.sent == SOURCE.fetched
 
 
@@ -209,11 +209,11 @@ def test_each_failure_is_reported_with_its_cause(
 
 
 def test_the_http_proxy_is_used(hub: Hub, file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    with Hub(("127.0.0.1", 0), Answering) as deaf:
+    with Hub(("127.0.0.1", 0), HubHandler) as deaf:
         monkeypatch.setenv("HF_ENDPOINT", f"http://127.0.0.1:{deaf.server_port}")
         monkeypatch.setenv("HTTP_PROXY", f"http://127.0.0.1:{hub.server_port}")
         fetch(file, SOURCE)
-    assert is_whole(file)
+    assert is_complete(file)
 
 
 @pytest.mark.parametrize("variable", ["SSL_CERT_FILE", "REQUESTS_CA_BUNDLE"])
@@ -231,4 +231,4 @@ def test_a_custom_certificate_is_trusted_once_configured(
         assert failure(file) is Failed.CERTIFICATE
     monkeypatch.setenv(variable, str(tmp_path / "chain"))
     fetch(file, SOURCE)
-    assert is_whole(file)
+    assert is_complete(file)

@@ -49,12 +49,12 @@ def bo(both: tuple[Browser, Browser]) -> Browser:
     return both[1]
 
 
-def handed_in(browser: Browser, jpeg: bytes) -> str:
+def upload_photo(browser: Browser, jpeg: bytes) -> str:
     return str(browser.home.client.call("POST", "/v1/pictures", body=jpeg)["picture"])
 
 
 def names(browser: Browser, jpeg: bytes) -> list[dict[str, Any]]:
-    return list(browser.home.get(f"/v1/pictures/{handed_in(browser, jpeg)}/names")["names"])
+    return list(browser.home.get(f"/v1/pictures/{upload_photo(browser, jpeg)}/names")["names"])
 
 
 def fields(answer: Answer) -> dict[str, str]:
@@ -62,7 +62,7 @@ def fields(answer: Answer) -> dict[str, str]:
     return {name: html.unescape(value) for name, value in found}
 
 
-def keep(browser: Browser, name: str, *pictures: str, **product: str) -> None:
+def add_item(browser: Browser, name: str, *pictures: str, **product: str) -> None:
     thing = {"product": {"name": name, "unit": "H87", **product}, "notes": {"pictures": pictures}}
     browser.home.post("/v1/things", {"things": [thing]})
 
@@ -80,7 +80,7 @@ def test_photo_recognition_suggests_a_name_a_category_and_the_local_price(
     first, *others = names(anna, photo(RED))
     assert first == {"name": "Frying pan", "category": "kitchen", "price": price, "is_sure": True}
     assert [one["is_sure"] for one in others] == [False, False]
-    sent = {"pictures": handed_in(anna, photo(RED))}
+    sent = {"pictures": upload_photo(anna, photo(RED))}
     german = ask(anna._origin, "/photo/names", sent, Cookie=anna._cookie, Accept_Language="de")
     assert re.search(r'value="(Pfanne|Bratpfanne)" data-price="4\s€" data-sure', german.page)
 
@@ -99,7 +99,7 @@ def test_a_file_that_is_not_a_photo_is_reported(anna: Browser) -> None:
 def test_a_photo_of_a_known_barcode_suggests_the_product_name_without_parsing_it_for_a_price(
     anna: Browser,
 ) -> None:
-    keep(anna, '7" Up for 2 euro', gtin="4012345111118")
+    add_item(anna, '7" Up for 2 euro', gtin="4012345111118")
     code = photo_of_code("4012345111118", zxingcpp.BarcodeFormat.EAN13, 0)
     page = anna.post_file("/photo/names", "photo", code).page
     (what,) = re.findall(r'value="([^"]*)" data-price="" data-sure', page)
@@ -133,9 +133,9 @@ def test_a_photo_finds_offers_and_own_items_without_being_sent_to_anyone(
     anna: Browser, bo: Browser
 ) -> None:
     folder = anna.home.home.path
-    keep(anna, "Skillet")
-    keep(anna, "Grandma’s", handed_in(anna, photo((240, 0, 0))))
-    keep(anna, "Tent", "tent.jpg")
+    add_item(anna, "Skillet")
+    add_item(anna, "Grandma’s", upload_photo(anna, photo((240, 0, 0))))
+    add_item(anna, "Tent", "tent.jpg")
     before, dialled = (folder.with_suffix(one).read_bytes() for one in (".sent", ".dialled"))
     found = anna.post_file("/photo", "photo", photo((230, 0, 0))).goes_to
     picture, page = found.partition("=")[2], anna.read(found)
@@ -159,8 +159,8 @@ def test_a_photo_finds_offers_and_own_items_without_being_sent_to_anyone(
 @pytest.mark.e2e
 def test_own_photos_are_indexed_once_and_the_page_shows_progress(anna: Browser) -> None:
     for number in range(5):
-        keep(anna, f"Heirloom {number}", handed_in(anna, photo((number * 5, 240, 0))))
-    picture, folder = handed_in(anna, photo(GREEN)), PhotoModel(anna.home.home.path).seen
+        add_item(anna, f"Heirloom {number}", upload_photo(anna, photo((number * 5, 240, 0))))
+    picture, folder = upload_photo(anna, photo(GREEN)), PhotoModel(anna.home.home.path).seen
     assert "Still searching" in anna.read("/photo", picture=picture)
     page = anna.read("/photo", picture=picture)
     assert (page.count("Heirloom"), "Still searching" in page) == (5, False)
@@ -183,7 +183,7 @@ def test_several_offers_from_one_photo_are_published_atomically_and_only_once(
         mine = [one for one in lots if one.get("pictures") == [picture]]
         return sorted((one["name"], one["price"]["minor"]) for one in mine)
 
-    picture = handed_in(anna, photo(RED, GREEN))
+    picture = upload_photo(anna, photo(RED, GREEN))
     form = fields(anna.get("/photo", picture=picture, several="1"))
     assert "Select at least one item" in words(anna.post("/photo/offers", **form))
     form |= {
@@ -224,8 +224,8 @@ def test_a_damaged_model_is_deleted_automatically_and_an_intact_model_on_request
     assert "damaged and has been deleted" in said
     assert "Yes, download it" in said
     file.write_bytes(data)
-    keep(bo, "Lemonade", gtin="4012345111118")
-    code = handed_in(bo, photo_of_code("4012345111118", zxingcpp.BarcodeFormat.EAN13, 0))
+    add_item(bo, "Lemonade", gtin="4012345111118")
+    code = upload_photo(bo, photo_of_code("4012345111118", zxingcpp.BarcodeFormat.EAN13, 0))
     assert re.search("Lemonade .* damaged and has been deleted", bo.read("/photo", picture=code))
     put_model(bo.home.home.path)
     bo.post("/photo/model")

@@ -51,7 +51,7 @@ def test_the_public_board_shows_only_opted_in_offers_and_reflects_edits_pauses_a
         nodes.callback(hub.stop)
         hub.wait_until_up()
         (private,) = listed(hub, lot("Private piano"))
-        # Bo's node claims consent for an offer that is not Bo's.
+        # Bo's node claims consent to show another author's offer on the board.
         (bo.home.path / "board-consent.json").write_text(json.dumps([private]))
         bo.start()
         nodes.callback(bo.stop)

@@ -45,16 +45,16 @@ class Home:
         self.passes = BrowserSessions(folder / "passes.json", self.clock)
         self.results = Counter[str]()
         self.path = folder / "phones.json"
-        self.phones = self.opened()
+        self.phones = self.load_sender()
 
     def clock(self) -> int:
         return self.now_ms
 
-    def opened(self) -> PushSender:
+    def load_sender(self) -> PushSender:
         """Return a push sender loaded from disk."""
         return PushSender(self.path, self.passes, lambda: self.config, self.clock, self.results)
 
-    def teller(self) -> Notifier:
+    def make_notifier(self) -> Notifier:
         """Return a notifier with the channels that the push feature adds."""
         book = NoticeStore(None, machine_clock)
         teller = Notifier(book, self.path.parent, lambda: self.config)
@@ -71,7 +71,9 @@ class Home:
         self.phones = PushFeature(cast("Service", node))._phones
         return teller
 
-    def let_in(self, browser: PushedBrowser, language: str = "en", scope: Scope = "door") -> str:
+    def sign_in_and_subscribe(
+        self, browser: PushedBrowser, language: str = "en", scope: Scope = "door"
+    ) -> str:
         """Sign in a browser and subscribe it to push. Return the session id."""
         held = self.passes.holder(self.passes.give(scope, "Phone"))
         assert held is not None
@@ -94,9 +96,9 @@ async def test_a_phone_gets_a_generic_notification_in_its_own_language(
     home: Home, service: PushService
 ) -> None:
     phone, tablet = PushedBrowser(service, "phone"), PushedBrowser(service, "tablet")
-    home.let_in(phone, "de")
-    home.let_in(tablet)
-    teller = home.teller()
+    home.sign_in_and_subscribe(phone, "de")
+    home.sign_in_and_subscribe(tablet)
+    teller = home.make_notifier()
     asks = [Notice(notice_id(who), "ask", f"{who} asks for “Ladder”.", 1) for who in ("Bo", "Cy")]
     home.passes.page_link = "https://home.test:4481"
     assert await teller.tell(asks) == {"phones": None}
@@ -121,19 +123,19 @@ async def test_a_phone_gets_a_generic_notification_in_its_own_language(
 async def test_an_expired_subscription_is_removed(
     home: Home, service: PushService, status: int
 ) -> None:
-    session = home.let_in(PushedBrowser(service, "phone"))
+    session = home.sign_in_and_subscribe(PushedBrowser(service, "phone"))
     service.answers = [(status, {})]
     assert await home.phones.tell() is None
     assert home.results == {"gone": 1}
-    assert (home.opened().all(), home.opened().stopped()) == ((), [session])
+    assert (home.load_sender().all(), home.load_sender().stopped()) == ((), [session])
     home.phones.add(session, PushedBrowser(service, "renewed").address, "en")
-    assert home.opened().stopped() == []
+    assert home.load_sender().stopped() == []
 
 
 async def test_a_payload_that_is_too_large_is_resent_empty(
     home: Home, service: PushService
 ) -> None:
-    home.let_in(PushedBrowser(service, "phone"))
+    home.sign_in_and_subscribe(PushedBrowser(service, "phone"))
     service.answers = [(413, {})]
     assert await home.phones.tell() is None
     assert [bool(one.body) for one in service.came] == [True, False]
@@ -158,12 +160,12 @@ async def test_retry_after_is_honoured_and_the_push_is_then_sent_once(
     waits_ms: int,
 ) -> None:
     monkeypatch.setattr(phones_module, "QUIET_LOOK_S", 0.01)
-    home.let_in(PushedBrowser(service, "phone"))
+    home.sign_in_and_subscribe(PushedBrowser(service, "phone"))
     service.answers = [(status, {"Retry-After": retry_after} if retry_after else {})]
     assert await home.phones.tell() is None
     assert home.results == {"later": 1}
     # A notice added in the meantime needs no extra message, even after a restart.
-    home.phones = home.opened()
+    home.phones = home.load_sender()
     assert await home.phones.tell() is None
     (waiting,) = home.phones.all()
     assert waiting.due_ms == home.now_ms + waits_ms
@@ -177,7 +179,7 @@ async def test_retry_after_is_honoured_and_the_push_is_then_sent_once(
         await eventually(lambda: home.results["sent"] == 1)
         nursery.cancel_scope.cancel()
     assert len(service.came) == 2
-    (told,) = home.opened().all()
+    (told,) = home.load_sender().all()
     assert (told.due_ms, told.tries) == (0, 0)
 
 
@@ -185,7 +187,7 @@ async def test_retries_stop_at_the_limit_or_once_the_notice_was_seen(
     home: Home, service: PushService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(phones_module, "QUIET_LOOK_S", 0.01)
-    home.let_in(PushedBrowser(service, "phone"))
+    home.sign_in_and_subscribe(PushedBrowser(service, "phone"))
     service.answers = [(500, {})] * PUSH_TRIES_MAX
     await home.phones.tell()
     waits = True
@@ -208,7 +210,7 @@ async def test_a_full_disk_delays_a_retry_instead_of_repeating_the_push(
     home: Home, service: PushService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(phones_module, "QUIET_LOOK_S", 0.01)
-    home.let_in(PushedBrowser(service, "phone"))
+    home.sign_in_and_subscribe(PushedBrowser(service, "phone"))
     service.answers = [(500, {})]
     await home.phones.tell()
     home.now_ms += HOUR_MS
@@ -233,8 +235,8 @@ async def test_the_health_check_recovers_after_a_successful_retry(
     home: Home, service: PushService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(phones_module, "QUIET_LOOK_S", 0.01)
-    home.let_in(PushedBrowser(service, "phone"))
-    teller = home.teller()
+    home.sign_in_and_subscribe(PushedBrowser(service, "phone"))
+    teller = home.make_notifier()
     with monkeypatch.context() as away:
         away.setattr(phones_module, "post", _away)
         assert await teller.tell([Notice(notice_id("a"), "ask", "Bo asks.", 1)]) == {
@@ -256,7 +258,7 @@ def _away(*_: object) -> HttpResponse:
 async def test_a_rejected_push_is_reported_and_the_next_notification_is_still_sent(
     home: Home, service: PushService
 ) -> None:
-    home.let_in(PushedBrowser(service, "phone"))
+    home.sign_in_and_subscribe(PushedBrowser(service, "phone"))
     service.answers = [(403, {})]
     assert "rejected" in str(await home.phones.tell())
     assert await home.phones.tell() is None
@@ -266,7 +268,7 @@ async def test_a_rejected_push_is_reported_and_the_next_notification_is_still_se
 async def test_a_browser_session_keeps_only_its_latest_push_subscription_until_it_is_revoked(
     home: Home, service: PushService
 ) -> None:
-    held = home.let_in(PushedBrowser(service, "before"))
+    held = home.sign_in_and_subscribe(PushedBrowser(service, "before"))
     home.phones.add(held, PushedBrowser(service, "after").address, "en")
     await home.phones.tell()
     assert [one.path.partition("?")[0] for one in service.came] == ["/after"]
@@ -309,7 +311,7 @@ async def test_an_ntfy_topic_receives_a_generic_notification_and_failures_are_re
     home: Home, service: PushService
 ) -> None:
     home.config = replace(home.config, ntfy=f"{service.origin}/anna-7f3a")
-    teller = home.teller()
+    teller = home.make_notifier()
     service.answers = [(200, {}), (429, {})]
     notice = Notice(notice_id("a"), "ask", "Bo asks for “Ladder”.", 1)
     assert await teller.tell([notice]) == {"ntfy": None}
@@ -346,8 +348,8 @@ async def test_a_route_notification_is_pushed_with_its_text_and_others_with_a_ge
     home: Home, service: PushService
 ) -> None:
     phone = PushedBrowser(service, "phone")
-    home.let_in(phone, scope="whole")
-    assert await home.teller().tell([PRIVATE, ON_THE_WAY]) == {"phones": None}
+    home.sign_in_and_subscribe(phone, scope="whole")
+    assert await home.make_notifier().tell([PRIVATE, ON_THE_WAY]) == {"phones": None}
     assert [phone.read(pushed) for pushed in service.came] == [
         {"id": ON_THE_WAY.id, "text": ON_THE_WAY.text, "path": f"/news/{ON_THE_WAY.id}"},
         {"text": "You have a new notification"},
@@ -355,13 +357,13 @@ async def test_a_route_notification_is_pushed_with_its_text_and_others_with_a_ge
     assert ["Topic" in pushed.headers for pushed in service.came] == [False, True]
 
 
-async def test_a_phone_with_limited_access_learns_nothing_about_routes(
+async def test_a_phone_with_a_limited_session_gets_generic_text_instead_of_route_notifications(
     home: Home, service: PushService
 ) -> None:
     phone = PushedBrowser(service, "phone")
-    home.let_in(phone, scope="door")
+    home.sign_in_and_subscribe(phone, scope="door")
     another = replace(ON_THE_WAY, id=notice_id("another"))
-    assert await home.teller().tell([ON_THE_WAY, another]) == {"phones": None}
+    assert await home.make_notifier().tell([ON_THE_WAY, another]) == {"phones": None}
     assert [phone.read(pushed) for pushed in service.came] == [
         {"text": "You have a new notification"}
     ]
@@ -374,7 +376,7 @@ async def test_ntfy_gets_the_text_of_a_route_notification_unless_that_is_turned_
     home.config = replace(home.config, ntfy=f"{service.origin}/anna-7f3a", ntfy_details=details)
     home.passes.page_link = "https://home.test"
     service.answers = [(200, {})]
-    assert await home.teller().tell([ON_THE_WAY]) == {"ntfy": None}
+    assert await home.make_notifier().tell([ON_THE_WAY]) == {"ntfy": None}
     ((_, headers, body),) = service.came
     assert body.decode() == (ON_THE_WAY.text if details else "You have a new notification")
     assert headers.get("Click") == (f"https://home.test/news/{ON_THE_WAY.id}" if details else None)
@@ -387,7 +389,7 @@ def test_the_push_service_of_chromium_test_builds_is_known() -> None:
 async def test_the_vapid_token_is_reused_for_hours_but_not_until_it_expires(
     home: Home, service: PushService
 ) -> None:
-    home.let_in(PushedBrowser(service, "phone"))
+    home.sign_in_and_subscribe(PushedBrowser(service, "phone"))
     for hours in (0, 2, 8):
         home.now_ms += hours * HOUR_MS
         await home.phones.tell()
@@ -403,13 +405,13 @@ async def test_a_push_retried_after_a_restart_keeps_its_text_unless_the_notifica
     home: Home, service: PushService, minutes_later: int, text: str, ttl_s: str
 ) -> None:
     phone = PushedBrowser(service, "phone")
-    home.let_in(phone, scope="whole")
+    home.sign_in_and_subscribe(phone, scope="whole")
     service.answers = [(503, {})]
-    await home.teller().tell([replace(ON_THE_WAY, until_ms=home.now_ms + HOUR_MS)])
+    await home.make_notifier().tell([replace(ON_THE_WAY, until_ms=home.now_ms + HOUR_MS)])
     assert service.came[0].headers["TTL"] == "3600"
     home.now_ms += minutes_later * 60_000
     async with trio.open_nursery() as nursery:
-        nursery.start_soon(home.opened().run, lambda: False, lambda: True)
+        nursery.start_soon(home.load_sender().run, lambda: False, lambda: True)
         await eventually(lambda: home.results["sent"] == 1)
         nursery.cancel_scope.cancel()
     (_, retried) = service.came
@@ -421,7 +423,7 @@ async def test_a_new_route_alert_does_not_wait_for_a_pending_retry(
     home: Home, service: PushService
 ) -> None:
     phone = PushedBrowser(service, "phone")
-    home.let_in(phone, scope="whole")
+    home.sign_in_and_subscribe(phone, scope="whole")
     service.answers = [(503, {})]
     await home.phones.tell([Alert("a", "Flour", "/a")])
     await home.phones.tell()
@@ -429,7 +431,7 @@ async def test_a_new_route_alert_does_not_wait_for_a_pending_retry(
     await home.phones.tell([Alert("b", "Ladder", "/b")])
     texts = [phone.read(pushed)["text"] for pushed in service.came[1:]]
     assert texts == ["Flour", "Ladder", "You have a new notification"]
-    (stored,) = home.opened().all()
+    (stored,) = home.load_sender().all()
     assert (stored.due_ms, stored.tries, stored.queue) == (0, 0, ())
 
 
@@ -437,7 +439,7 @@ async def test_an_alert_that_was_seen_or_retracted_is_not_retried(
     home: Home, service: PushService
 ) -> None:
     phone = PushedBrowser(service, "phone")
-    home.let_in(phone, scope="whole")
+    home.sign_in_and_subscribe(phone, scope="whole")
     service.answers = [(503, {})]
     await home.phones.tell([Alert("a", "Flour", "/a"), Alert("b", "Ladder", "/b")])
     home.phones.is_unseen = lambda notice: notice == "b"

@@ -99,7 +99,7 @@ class Owner:
 
     async def buy(self, seller: Household, lot: bytes, amount: int) -> None:
         trade = (await self.home.participant.trading.trade_service.propose(lot, amount)).id
-        await soon(lambda: seller.trade(trade))
+        await wait_until(lambda: seller.trade(trade))
         await seller.participant.trading.trade_service.accept(trade)
         for party in (self.home, seller):
             await party.sees(trade, TradeState.CONFIRMED)
@@ -109,7 +109,7 @@ class Owner:
         await self.monitor.catch_up()
 
 
-async def soon(holds: Callable[[], object]) -> None:
+async def wait_until(holds: Callable[[], object]) -> None:
     with trio.fail_after(600):
         while not holds():  # noqa: ASYNC110  # no single event covers a whole network
             await trio.sleep(1)
@@ -178,7 +178,7 @@ async def test_a_refill_subscription_is_not_revealed_to_a_distant_maker_until_th
         ),
     ]
 
-    # The owner's traffic has the same shape as that of a node which owns nothing.
+    # The owner's messages have the same protocols and sizes as those of a node without items.
     own, other = sent[home.network.peer_id], sent[bystander.network.peer_id]
     assert {(protocol, len(data)) for protocol, data in own} == {
         (protocol, len(data)) for protocol, data in other
@@ -288,7 +288,7 @@ async def test_an_item_of_unknown_type_is_listed_as_a_vehicle_only_alongside_a_k
     assert await gauges.vehicles() == []
 
 
-async def test_a_mileage_subscription_asks_which_of_several_vehicles_and_tracks_the_chosen_one(
+async def test_a_mileage_subscription_requires_choosing_among_several_vehicles_and_tracks_that_one(
     lane: Street, autojump_clock: MockClock
 ) -> None:
     _, owner, _, _ = await subscriber(lane, km=1000)

@@ -36,13 +36,13 @@ EGGS = read_listed(
 )
 
 
-def room(category: str, unit: str, amount: int) -> Listing:
+def capacity_offer(category: str, unit: str, amount: int) -> Listing:
     lot = {"side": "offer", "name": "Room", "category": category, "unit": unit, "amount": amount}
     return read_listed({**lot, "price": GIFT})
 
 
-SEATS = room("carriage/seats", "IE", 2)
-BOOT = room("carriage/boot", "MLT", 200_000)
+SEATS = capacity_offer("carriage/seats", "IE", 2)
+BOOT = capacity_offer("carriage/boot", "MLT", 200_000)
 
 
 @pytest.fixture
@@ -51,7 +51,7 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
-def wayside(who: Household) -> RideListings:
+def ride_listings(who: Household) -> RideListings:
     return RideListings(who.participant.chains, who.home, who.clock)
 
 
@@ -63,8 +63,8 @@ def ride_from(who: Household, **changes: object) -> Ride:
 
 
 async def publish(who: Household, ride: Ride, wish: Listing | None, *rooms: Listing) -> Ride:
-    said = wayside(who).drafts(ride, wish, rooms)
-    return msgspec.structs.replace(ride, listed=tuple(await wayside(who).publish(said)))
+    said = ride_listings(who).drafts(ride, wish, rooms)
+    return msgspec.structs.replace(ride, listed=tuple(await ride_listings(who).publish(said)))
 
 
 @pytest.mark.slow
@@ -79,9 +79,9 @@ async def test_a_request_along_a_ride_is_matched_by_peers_until_it_is_withdrawn(
     await eventually(lambda: all(one in requests for one in ids))
     (match, *_) = ann.participant.market.matches(lot, 10)
     assert match.request.id in ids
-    assert await wayside(ben).take_back(ride) == len(ids)
+    assert await ride_listings(ben).take_back(ride) == len(ids)
     await eventually(lambda: not any(one in requests for one in ids))
-    assert await wayside(ben).take_back(ride) == len(ids)
+    assert await ride_listings(ben).take_back(ride) == len(ids)
 
 
 async def test_a_request_published_along_a_ride_reveals_only_coarse_cells_and_whole_hours(
@@ -106,7 +106,7 @@ async def test_two_routes_through_the_same_cells_and_hours_publish_identical_ent
     latitude, longitude = centre_of(ben.home)
     depart_ms = (machine_clock() // HOUR_MS + 2) * HOUR_MS + 5 * MINUTE_MS
     said = [
-        wayside(ben).drafts(
+        ride_listings(ben).drafts(
             Ride(
                 places=((latitude + north, longitude), (latitude + north, longitude + 0.005)),
                 depart_ms=depart_ms + later_ms,
@@ -151,7 +151,7 @@ async def test_an_agreed_seat_survives_the_withdrawal_of_its_ride(lane: Street) 
     await ben.sees(trade.id, TradeState.PROPOSED)
     await ben.participant.trading.trade_service.accept(trade.id)
     await ann.sees(trade.id, TradeState.CONFIRMED)
-    assert await wayside(ben).take_back(ride) == 1
+    assert await ride_listings(ben).take_back(ride) == 1
     await ben.sees(trade.id, TradeState.CONFIRMED)
     stock = ben.participant.chains.reader.lot(boot)
     assert stock is not None
@@ -178,17 +178,18 @@ async def test_seats_and_cargo_space_are_reserved_together_or_not_at_all(lane: S
     assert [stock and stock.remaining for stock in left] == [0, 80_000]
 
 
-async def test_a_ride_refuses_seats_without_a_destination_and_mixed_up_offers_and_requests(
+async def test_invalid_ride_listings_are_refused(
     lane: Street,
 ) -> None:
+    """Seats need a destination and must be offers. Goods wanted along the way must be requests."""
     (ben,) = await lane.settle("ben")
     moving = ride_from(ben, places=(centre_of(ben.home),), heading_deg=90.0)
     with pytest.raises(UsageError, match="needs a destination"):
-        wayside(ben).drafts(moving, None, [SEATS])
+        ride_listings(ben).drafts(moving, None, [SEATS])
     with pytest.raises(UsageError, match="must be listed as offers"):
-        wayside(ben).drafts(ride_from(ben), None, [EGGS])
+        ride_listings(ben).drafts(ride_from(ben), None, [EGGS])
     with pytest.raises(UsageError, match="Only requests"):
-        wayside(ben).drafts(ride_from(ben), SEATS, [])
+        ride_listings(ben).drafts(ride_from(ben), SEATS, [])
 
 
 async def test_a_bystander_does_not_learn_who_takes_a_seat(

@@ -196,7 +196,7 @@ async def test_listings_are_found_along_a_recorded_gps_track() -> None:
     assert [stop.lot.id for stop in passer.rides.stops(ride, 10)] == [lot]
 
 
-async def test_a_learnt_commute_is_a_ride_on_its_days_and_survives_a_restart(
+async def test_a_learnt_commute_is_planned_as_a_ride_on_its_weekdays_and_survives_a_restart(
     tmp_path: Path,
 ) -> None:
     path = tmp_path / "rides.json"

@@ -19,7 +19,8 @@ async def test_public_discovery_looks_up_planned_routes_but_not_live_positions(d
     price = {"minor": 300, "per_amount": 6, "currency": "EUR"}
     wish = {"side": "request", "name": "Eggs", "unit": "H87", "amount": 6, "price": price}
     moving = {"places": [(51.5, 6.1)], "heading_deg": 90, "depart_ms": now_ms()}
-    await driver.post("/v1/rides", **moving, wish=wish)  # stored because of its request
+    # This ride is saved, because it has a published request.
+    await driver.post("/v1/rides", **moving, wish=wish)
     await driver.post("/v1/rides", **moving)
     node.followed_chains.host([topic_cell(cell_at(52.52, 13.4))])
     assert node.followed_chains.route_cells

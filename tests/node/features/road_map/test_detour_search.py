@@ -48,7 +48,7 @@ def test_a_river_stops_cars_but_not_walkers_with_a_footbridge(built):
     assert stop(table(built, vehicle=Vehicle.FOOT, limit_s=4500), ACROSS)
 
 
-def test_a_motorway_makes_a_distant_village_reachable_but_a_route_cannot_end_on_it(built):
+def test_a_detour_can_use_a_motorway_but_a_route_cannot_end_on_one(built):
     found = table(built, limit_s=1800)
     assert stop(found, VILLAGE).detour_s == pytest.approx(1_750, abs=30)
     assert cell_at(*VILLAGE) in found.reachable_cells(8)

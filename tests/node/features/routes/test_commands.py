@@ -194,7 +194,7 @@ def test_asking_for_an_item_on_my_way_saves_a_search_and_publishes_nothing(
     assert public(lotte, capsys) == []
 
 
-def test_a_request_title_keeps_the_product_grade_and_drops_on_my_way_home(
+def test_a_request_title_keeps_the_product_grade_but_omits_the_phrase_on_my_way_home(
     lotte: Neighbour, capsys: Capture
 ) -> None:
     told(lotte, capsys, "I need DOT 5.1 brake fluid on my way home")
@@ -283,6 +283,8 @@ def test_route_edit_uses_the_new_vehicle_to_decide_whether_a_return_time_is_am_o
     assert "back at 05:30 the next day" in printed(lotte, capsys, f"{edit} --by bicycle")
 
 
-def test_a_large_postcode_district_gets_a_warning(lotte: Neighbour, capsys: Capture) -> None:
+def test_route_add_warns_if_a_postcode_resolves_only_to_the_centre_of_a_large_district(
+    lotte: Neighbour, capsys: Capture
+) -> None:
     shown = printed(lotte, capsys, "route add --from Leeds --to YO231NA --at 7:30")
     assert "only the middle of a large postcode district" in shown

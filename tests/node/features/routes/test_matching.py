@@ -16,7 +16,7 @@ NEAR_MISS = {"lat": 52.2629, "lon": 5.1019}
 
 
 @story
-async def test_unsuitable_offers_do_not_cost_a_detour_computation_per_trip(driver, seller):
+async def test_unsuitable_offers_do_not_trigger_a_detour_computation_for_every_trip(driver, seller):
     for minute in range(4):
         await driver.add_route(depart_minute=450 + minute)
     await driver.search()
@@ -27,7 +27,7 @@ async def test_unsuitable_offers_do_not_cost_a_detour_computation_per_trip(drive
         await trio.sleep(10)
         assert (await driver.get("/v1/pickups"))["pickups"] == []
     assert len(driver.service.participant.market.offers) == 10
-    assert detours.call_count <= 6  # two cells, two directions, and the leeway for the far one
+    assert detours.call_count <= 6  # 2 cells x 2 directions, plus a margin check for the far cell
 
 
 @story

@@ -49,7 +49,9 @@ async def test_a_route_match_is_notified_within_five_seconds_with_the_price_at_p
 
 
 @story
-async def test_a_listing_is_notified_once_despite_edits_searches_trips_and_restarts(driver, seller):
+async def test_a_listing_causes_one_notification_despite_edits_new_searches_new_routes_and_restarts(
+    driver, seller
+):
     await ready(driver)
     await driver.search(name="brake fluid")
     await driver.add_route(depart_minute=480)

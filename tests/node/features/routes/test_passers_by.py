@@ -28,7 +28,7 @@ async def test_a_seller_is_notified_once_of_a_matching_request_from_a_passing_dr
     await seller.restart()
     await trio.sleep(60)
     (notice,) = await seller.notices()
-    # She passes at 17:38. The seller learns only the middle of her time in the topic cell.
+    # The driver passes at 17:38. The seller learns only the midpoint of her time in the area.
     assert re.fullmatch(
         "Someone passing through your area on Monday 1 March at about 17:(35|40|45) needs what you"
         " offer: “Brake fluid DOT 5.1”.",

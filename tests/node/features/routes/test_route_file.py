@@ -43,7 +43,7 @@ def test_after_moving_house_a_route_keeps_its_old_start_if_the_new_one_is_implau
         assert kept.duration_s == 3000
 
 
-def test_after_moving_to_a_routes_destination_its_start_is_named_after_the_old_town(
+def test_moving_house_to_a_routes_destination_renames_its_start_from_home_to_the_old_town(
     tmp_path: Path,
 ) -> None:
     assert after_move(tmp_path, HOME, UTRECHT).name == "Haarlem → Work"

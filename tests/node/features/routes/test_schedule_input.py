@@ -45,7 +45,7 @@ def test_the_return_time_has_several_phrasings(words):
     assert (minute_from(route.departure), minute_from(route.return_time)) == (420, 1080)
 
 
-def test_a_trip_to_or_from_home_is_not_a_return_time():
+def test_a_time_after_the_place_name_home_is_parsed_as_the_departure_and_not_the_return():
     for text in ("from Naas to home at 6pm", "to Naas from home at 6pm"):
         route = split_route_words(text)
         assert (route.departure, route.return_time) == ("6pm", None)

@@ -64,7 +64,7 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
-class Wisher:
+class AutoBuyer:
     """A node whose saved searches buy automatically."""
 
     def __init__(self, house: Household, folder: Path) -> None:
@@ -99,7 +99,7 @@ async def with_rules(house: Household, folder: Path, text: str, *others: Househo
     await house.restart(*others)
 
 
-async def seek_until(wisher: Wisher, holds: Callable[[], object]) -> None:
+async def bid_until(wisher: AutoBuyer, holds: Callable[[], object]) -> None:
     """Run bidding rounds until the condition holds, and then five more."""
     with trio.fail_after(60):
         while not holds():
@@ -122,7 +122,7 @@ async def test_a_saved_search_requests_a_matching_offer_and_the_sellers_rule_acc
     await with_rules(ann, tmp_path, ACCEPT, ben)
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=3), ann)
     await ann.vouch(ben)
-    wisher = Wisher(ben, tmp_path)
+    wisher = AutoBuyer(ben, tmp_path)
     lane.nursery.start_soon(wisher.bidding.run)
     wisher.want(amount=2, **price(150))
     lot = await ann.list(**TEA | {"amount": 5})
@@ -130,7 +130,7 @@ async def test_a_saved_search_requests_a_matching_offer_and_the_sellers_rule_acc
     trade = await ben.sees(wisher.taken[0].id, TradeState.CONFIRMED)
     assert (trade.legs[0].lot, trade.legs[0].amount, wisher.total(trade)) == (lot, 2, 200)
     # The search stays fulfilled after a restart.
-    again = Wisher(ben, tmp_path)
+    again = AutoBuyer(ben, tmp_path)
     assert [taken.trade for taken in again.bidding._file.read()] == [trade.id]
     more = await ann.list(**TEA)
     await eventually(lambda: ben.has_lot(more))
@@ -147,7 +147,7 @@ async def test_a_saved_search_never_buys_on_a_category_match_alone(
     await with_rules(ann, tmp_path, ACCEPT, ben)
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=9).replace("food", "tools"))
     await ann.vouch(ben)
-    wisher = Wisher(ben, tmp_path)
+    wisher = AutoBuyer(ben, tmp_path)
     wish = wisher.want(name="Ladder", category="tools/ladder", **price(150))
     in_place = TEA | {"category": "tools/ladder"}
     others = [await ann.list(**in_place | {"name": name}) for name in ("Drill", "Zorgle")]
@@ -162,7 +162,7 @@ async def test_a_saved_search_never_buys_on_a_category_match_alone(
     assert wisher.bidding._find_lots(wish, wisher.bidding._rule_for(wish)).matches.keys() == {
         ladder
     }
-    await seek_until(wisher, lambda: wisher.taken)
+    await bid_until(wisher, lambda: wisher.taken)
     assert [leg.lot for trade in wisher.taken for leg in trade.legs] == [ladder]
 
 
@@ -174,7 +174,7 @@ async def test_a_saved_search_does_not_buy_a_listing_that_no_longer_matches_afte
     await with_rules(ann, tmp_path, ACCEPT, ben)
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=3), ann)
     await ann.vouch(ben)
-    wisher = Wisher(ben, tmp_path)
+    wisher = AutoBuyer(ben, tmp_path)
     wish = wisher.want(**price(150))
     lot = await ann.list(**TEA)
     await eventually(lambda: wisher.wishes.matches(wish, 1))
@@ -187,7 +187,7 @@ async def test_a_saved_search_does_not_buy_a_listing_that_no_longer_matches_afte
     assert wisher.taken == []
     again = await ann.participant.own_offers.change(newer, {**price(120), "name": "Tea"})
     await eventually(lambda: ben.has_lot(again))
-    await seek_until(wisher, lambda: wisher.taken)
+    await bid_until(wisher, lambda: wisher.taken)
     assert [wisher.total(trade) for trade in wisher.taken] == [120]
 
 
@@ -198,10 +198,10 @@ async def test_a_bystander_learns_neither_buyer_nor_price_of_an_automatic_purcha
     await with_rules(ann, tmp_path, ACCEPT, ben, cleo)
     await with_rules(ben, tmp_path, TAKE.format(per_day=500_000, trades=3), ann)
     await ann.vouch(ben)
-    wisher = Wisher(ben, tmp_path)
+    wisher = AutoBuyer(ben, tmp_path)
     wisher.want(**price(200_002))
     await ann.list(**TEA | price(180_001))
-    await seek_until(wisher, lambda: wisher.taken)
+    await bid_until(wisher, lambda: wisher.taken)
     trade = await cleo.sees(wisher.taken[0].id, TradeState.CONFIRMED)
     assert_hidden(cleo.participant, ben.participant, trade.id, 180_001, 200_002)
 
@@ -212,10 +212,10 @@ async def test_a_saved_search_notifies_instead_of_buying_if_the_purchase_would_b
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=3), ann)
-    wisher = Wisher(ben, tmp_path)
+    wisher = AutoBuyer(ben, tmp_path)
     wish = wisher.want(**price(150))
     lot = await ann.list(**TEA)
-    await seek_until(wisher, wisher.notices.latest)
+    await bid_until(wisher, wisher.notices.latest)
     (notice,) = wisher.notices.latest()
     assert notice.lot == lot.hex()
     assert "everyone would see the purchase" in notice.text
@@ -223,7 +223,7 @@ async def test_a_saved_search_notifies_instead_of_buying_if_the_purchase_would_b
     assert not list(ben.participant.messenger.about(lot))
 
     await ben.participant.trading.trade_service.propose(lot, 1)
-    await seek_until(wisher, lambda: not wisher.bidding._buying[wish.id].seeker.wanted)
+    await bid_until(wisher, lambda: not wisher.bidding._buying[wish.id].seeker.wanted)
 
 
 @pytest.mark.usefixtures("public_trades")
@@ -234,14 +234,14 @@ async def test_a_legacy_saved_search_buys_publicly_only_if_it_had_a_buying_rule_
     ann, ben = await lane.settle("ann", "ben")
     rule = TAKE.format(per_day=1000, trades=3)
     await with_rules(ben, tmp_path, rule if has_rule else "", ann)
-    wisher = Wisher(ben, tmp_path)
+    wisher = AutoBuyer(ben, tmp_path)
     stored = msgspec.to_builtins(wisher.want(**price(150)))
     del stored["only_private"]
     wisher.wishes._file.write((msgspec.convert(stored, Wish),))
     await wisher.bidding._seek_all()
     (tmp_path / f"{ben.name}.toml").write_text(rule, encoding="utf-8")
     await ann.list(**TEA)
-    await seek_until(wisher, lambda: wisher.taken if has_rule else wisher.notices.latest())
+    await bid_until(wisher, lambda: wisher.taken if has_rule else wisher.notices.latest())
     (notice,) = wisher.notices.latest()
     assert ("still buys" if has_rule else "didn't buy") in notice.text
     assert len(wisher.taken) == has_rule
@@ -273,15 +273,15 @@ async def test_a_crash_before_the_trade_is_recorded_does_not_cause_a_second_purc
         if list(wisher.bidding._chains.reader.trades(0)):
             raise Crash
 
-    wisher = Wisher(ben, tmp_path)
+    wisher = AutoBuyer(ben, tmp_path)
     write = wisher.bidding._file.write
     wisher.bidding._file.write = lambda kept: (power_cut(kept), write(kept))[1]  # type: ignore[method-assign]  # simulated crash
     wisher.want()
     with pytest.raises(Crash):
-        await seek_until(wisher, lambda: False)
-    again = Wisher(ben, tmp_path)
+        await bid_until(wisher, lambda: False)
+    again = AutoBuyer(ben, tmp_path)
     again.bidding._wishes = wisher.wishes
-    await seek_until(again, lambda: [kept for kept in again.bidding._file.read() if kept.trade])
+    await bid_until(again, lambda: [kept for kept in again.bidding._file.read() if kept.trade])
     (trade,) = ben.participant.chains.reader.trades(0)
     assert again.bidding._file.read()[0].trade == trade
 
@@ -290,7 +290,7 @@ async def test_without_a_rule_a_saved_search_only_finds_matches(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    wisher = Wisher(ben, tmp_path)
+    wisher = AutoBuyer(ben, tmp_path)
     lane.nursery.start_soon(wisher.bidding.run)
     wish = wisher.want()
     lot = await ann.list(**TEA)
@@ -306,13 +306,13 @@ async def test_a_search_for_tea_does_not_buy_eggs_in_the_same_category(
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=9), ann)
-    wisher = Wisher(ben, tmp_path)
+    wisher = AutoBuyer(ben, tmp_path)
     wish = wisher.want(amount=9, **price(150))
     eggs = await ann.list(**TEA | {"name": "Duck eggs"})
     tea = await ann.list(**TEA | {"name": "Green teas, loose"})
     await eventually(lambda: ben.has_lot(eggs) and ben.has_lot(tea))
     assert {match.offer.id for match in wisher.wishes.matches(wish, 5)} == {tea}
-    await seek_until(wisher, lambda: wisher.taken)
+    await bid_until(wisher, lambda: wisher.taken)
     assert [leg.lot for trade in wisher.taken for leg in trade.legs] == [tea]
 
 
@@ -321,7 +321,7 @@ async def test_a_saved_search_stays_within_its_rules_daily_budget(
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
     await with_rules(ben, tmp_path, TAKE.format(per_day=250, trades=9), ann)
-    wisher = Wisher(ben, tmp_path)
+    wisher = AutoBuyer(ben, tmp_path)
     lane.nursery.start_soon(wisher.bidding.run)
     lots = [await ann.list(**TEA) for _ in range(4)]
     await eventually(lambda: all(map(ben.has_lot, lots)))
@@ -340,7 +340,7 @@ async def test_a_saved_search_stays_within_its_rules_daily_budget(
 
 async def bidding(
     lane: Street, folder: Path, *prices: int, amount: int = 1
-) -> tuple[Household, list[Wisher], bytes]:
+) -> tuple[Household, list[AutoBuyer], bytes]:
     """Start an auction with one bidder per maximum price. Return seller, bidders, listing id."""
     names = [f"bidder{number}" for number, _ in enumerate(prices)]
     ann, *others = await lane.settle("ann", *names)
@@ -349,7 +349,7 @@ async def bidding(
     for house, most in zip(others, prices, strict=True):
         await with_rules(house, folder, TAKE.format(per_day=5000, trades=9), ann)
         await ann.vouch(house)
-        wisher = Wisher(house, folder)
+        wisher = AutoBuyer(house, folder)
         wisher.want(**price(most))
         wishers.append(wisher)
         lane.nursery.start_soon(wisher.bidding.run)
@@ -357,7 +357,7 @@ async def bidding(
     return ann, wishers, lot
 
 
-def pass_time(lane: Street, ms: int, ann: Household, *wishers: Wisher) -> None:
+def pass_time(lane: Street, ms: int, ann: Household, *wishers: AutoBuyer) -> None:
     houses = (ann, *(wisher.house for wisher in wishers))
     lane.pass_time(ms, *houses)
     ann.participant.auctions.look()
@@ -365,7 +365,7 @@ def pass_time(lane: Street, ms: int, ann: Household, *wishers: Wisher) -> None:
         wisher.bidding.look()
 
 
-def standing(ann: Household, lot: bytes) -> dict[bytes, int]:
+def queued_bids(ann: Household, lot: bytes) -> dict[bytes, int]:
     """Return the bids in the seller's auction queue for a listing, keyed by bidder."""
     queued = ann.participant.auctions._queued.get(lot)
     held = queued.counter.queue.held if queued else []
@@ -380,7 +380,7 @@ async def test_the_higher_bidder_wins_without_exceeding_their_maximum(
     # Both have bid, and the lower bidder has reached their maximum.
     await eventually(
         lambda: (
-            standing(ann, lot).keys() == {rich.house.author}
+            queued_bids(ann, lot).keys() == {rich.house.author}
             and lot not in poor.wishes.matches(poor.wishes.held()[0], 1)
             and len(list(ann.participant.messenger.heard(MessageKind.SEEK))) == 2
         )
@@ -400,14 +400,14 @@ async def test_next_bidder_wins_if_the_winner_does_not_respond(
 ) -> None:
     ann, (next_, gone), lot = await bidding(lane, tmp_path, 150, 400)
     # Wait until this bid exceeds the other bidder's maximum, so that it is sure to win.
-    await eventually(lambda: standing(ann, lot).get(gone.house.author, 0) > 26)
+    await eventually(lambda: queued_bids(ann, lot).get(gone.house.author, 0) > 26)
     await gone.house.stop()
     pass_time(lane, 41 * MINUTE_MS, ann, next_)
     await eventually(
         lambda: gone.house.author in ann.participant.auctions._queued[lot].counter.promised
     )
     pass_time(lane, QUEUE_ANSWER_S * 1000, ann, next_)
-    await eventually(lambda: standing(ann, lot).keys() == {next_.house.author})
+    await eventually(lambda: queued_bids(ann, lot).keys() == {next_.house.author})
     pass_time(lane, QUEUE_REOPENS_S * 1000, ann, next_)
     await eventually(lambda: len(next_.taken) == 1)
     await next_.house.sees(next_.taken[0].id, TradeState.CONFIRMED)
@@ -417,7 +417,7 @@ async def test_a_bid_that_loses_its_place_in_the_auction_queue_is_resent_even_if
     lane: Street, tmp_path: Path
 ) -> None:
     ann, (ben,), lot = await bidding(lane, tmp_path, 150)
-    await eventually(lambda: standing(ann, lot).keys() == {ben.house.author})
+    await eventually(lambda: queued_bids(ann, lot).keys() == {ben.house.author})
     talk = ben.house.participant.messenger
     await eventually(lambda: list(talk.heard(MessageKind.FLOORS)) != [])
     (before,) = talk.said(MessageKind.SEEK)
@@ -465,13 +465,13 @@ async def test_an_auction_refuses_a_strangers_bid_however_high_it_is(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, (ben,), lot = await bidding(lane, tmp_path, 150)
-    await eventually(lambda: standing(ann, lot).keys() == {ben.house.author})
+    await eventually(lambda: queued_bids(ann, lot).keys() == {ben.house.author})
     eve = await lane.open("eve")
     await eve.join(ann)
     await eventually(lambda: eve.has_lot(lot))
     eve.participant.messenger.say(ann.author, MessageKind.SEEK, lot, Seek(1, 10**9, "EUR"))
     await eventually(lambda: [h.state for h in eve.participant.messenger.about(lot)] == ["refused"])
-    assert standing(ann, lot).keys() == {ben.house.author}
+    assert queued_bids(ann, lot).keys() == {ben.house.author}
 
 
 @pytest.mark.parametrize("closes_first", [True, False])
@@ -490,14 +490,14 @@ async def test_a_bidder_cannot_win_an_auction_cheaply_by_lowering_the_winning_bi
         await eventually(lambda: message in list(ann.participant.messenger.heard(MessageKind.SEEK)))
 
     await seek(10_000)
-    assert standing(ann, lot) == {eve.author: 9_901}
+    assert queued_bids(ann, lot) == {eve.author: 9_901}
     if closes_first:
         pass_time(lane, 41 * MINUTE_MS, ann)
         await eventually(lambda: eve.author in collecting._queued[lot].counter.promised)
     lane.pass_time(1, eve)
     await seek(0)
     if not closes_first:
-        assert standing(ann, lot) == {}
+        assert queued_bids(ann, lot) == {}
         pass_time(lane, 41 * MINUTE_MS, ann)
     quoted = [said.body for said in ann.participant.messenger.said(MessageKind.QUOTE)]
     assert [body.total_minor for body in quoted if isinstance(body, Quote)] == (
@@ -507,7 +507,7 @@ async def test_a_bidder_cannot_win_an_auction_cheaply_by_lowering_the_winning_bi
 
 async def test_bids_are_not_stored_on_disk(lane: Street, tmp_path: Path) -> None:
     ann, (ben,), lot = await bidding(lane, tmp_path, 150)
-    await eventually(lambda: standing(ann, lot).keys() == {ben.house.author})
+    await eventually(lambda: queued_bids(ann, lot).keys() == {ben.house.author})
     talk = ben.house.participant.messenger
     await eventually(lambda: list(talk.heard(MessageKind.FLOORS)) != [])
     store = MessageStore(with_database(tmp_path / "store") / "talk.json")
@@ -547,14 +547,14 @@ async def test_a_saved_search_skips_recalled_items(lane: Street, tmp_path: Path)
     plain = await ann.list(**TEA)
     await eventually(lambda: ben.has_lot(recalled) and ben.has_lot(plain))
     await eventually(lambda: ben.makers.concerned.recalls(mint.product, None))
-    wisher = Wisher(ben, tmp_path)
+    wisher = AutoBuyer(ben, tmp_path)
     wisher.want(amount=2, **price(150))
-    await seek_until(wisher, lambda: len(wisher.taken) + len(wisher.bidding._warned) == 2)
+    await bid_until(wisher, lambda: len(wisher.taken) + len(wisher.bidding._warned) == 2)
     assert [trade.legs[0].lot for trade in wisher.taken] == [plain]
 
 
 @pytest.mark.slow
-async def test_a_search_for_any_price_buys_only_in_the_currency_of_the_rule(
+async def test_a_saved_search_without_a_price_limit_buys_only_in_the_currency_of_its_buying_rule(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
@@ -564,8 +564,8 @@ async def test_a_search_for_any_price_buys_only_in_the_currency_of_the_rule(
         for code in ("USD", "GBP")
     }
     await eventually(lambda: all(map(ben.has_lot, lots.values())))
-    wisher = Wisher(ben, tmp_path)
+    wisher = AutoBuyer(ben, tmp_path)
     wish = wisher.want(amount=2, price={"minor": 10**9, "per_amount": 2, "currency": "EUR"})
     await eventually(lambda: len(wisher.wishes.matches(wish, 5)) == 2)
-    await seek_until(wisher, lambda: wisher.taken)
+    await bid_until(wisher, lambda: wisher.taken)
     assert [trade.legs[0].lot for trade in wisher.taken] == [lots["GBP"]]

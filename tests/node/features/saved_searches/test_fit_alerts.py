@@ -29,7 +29,7 @@ async def offer(home: VirtualHome, name: str, **more: Any) -> str:
     return str(response["results"][0]["id"])
 
 
-async def news(home: VirtualHome) -> list[tuple[str, str]]:
+async def notifications(home: VirtualHome) -> list[tuple[str, str]]:
     await trio.sleep(60)
     notices = (await home.ask("GET", "/v1/news", {}))["notices"]
     return [(notice["kind"], notice["text"]) for notice in notices]
@@ -56,13 +56,13 @@ async def test_a_compatible_part_is_notified_once_despite_a_saved_search_an_edit
     await mira.ask("POST", "/v1/wishes", {"lot": listing("brake fluid", side="request")})
     lot = await offer(jonas, FLUID)
     expected = [("fits", f"Jonas is offering “{FLUID}”, which fits your Volvo V70 2012.")]
-    assert await news(mira) == expected
+    assert await notifications(mira) == expected
     assert (await mira.ask("GET", "/v1/wishes", {}))["wishes"][0]["matches"]
     assert (await mira.ask("GET", f"/v1/lots/{lot}", {}))["fits_yours"] == ["Volvo V70 2012"]
     await jonas.ask("POST", f"/v1/lots/{lot}/edit", {"changes": {"text": "Unopened"}})
-    assert await news(mira) == expected
+    assert await notifications(mira) == expected
     await restart(mira)
-    assert await news(mira) == expected
+    assert await notifications(mira) == expected
 
 
 async def test_own_offers_requests_and_parts_for_models_not_owned_cause_no_notification(
@@ -73,7 +73,7 @@ async def test_own_offers_requests_and_parts_for_models_not_owned_cause_no_notif
     await offer(mira, "wipers for Volvo V70")
     await offer(jonas, "mats for Volvo XC90")
     await offer(jonas, "mats for Volvo V70", side="request")
-    assert (await news(jonas), await news(mira)) == ([], [])
+    assert (await notifications(jonas), await notifications(mira)) == ([], [])
 
 
 async def test_compatible_offers_are_notified_after_a_restart_or_once_the_appliance_is_added(
@@ -84,11 +84,13 @@ async def test_compatible_offers_are_notified_after_a_restart_or_once_the_applia
     await offer(jonas, "wipers", text="Never used. Fits Volvo V70.")
     await offer(jonas, "bags", fits=["Miele S5"])
     await mira.start()
-    assert [text for _, text in await news(mira)] == [
+    assert [text for _, text in await notifications(mira)] == [
         "Jonas is offering “wipers”, which fits your Volvo V70 2012."
     ]
     await add_things(mira, {"name": "Miele S5"})
-    assert (await news(mira))[0][1] == "Jonas is offering “bags”, which fits your Miele S5."
+    assert (await notifications(mira))[0][
+        1
+    ] == "Jonas is offering “bags”, which fits your Miele S5."
 
 
 async def test_a_listing_notified_by_a_saved_search_gets_no_compatibility_notification_later(
@@ -97,9 +99,9 @@ async def test_a_listing_notified_by_a_saved_search_gets_no_compatibility_notifi
     jonas, mira = pair
     await mira.ask("POST", "/v1/wishes", {"lot": listing("brake fluid", side="request")})
     await offer(jonas, "brake fluid for Saab 9-3")
-    assert [kind for kind, _ in await news(mira)] == ["wish"]
+    assert [kind for kind, _ in await notifications(mira)] == ["wish"]
     await mira.ask("POST", "/v1/garage", {"name": "Saab 9-3"})
-    assert [kind for kind, _ in await news(mira)] == ["wish"]
+    assert [kind for kind, _ in await notifications(mira)] == ["wish"]
 
 
 async def test_notifications_can_be_switched_off_and_are_limited_per_seller(
@@ -108,11 +110,11 @@ async def test_notifications_can_be_switched_off_and_are_limited_per_seller(
     jonas, mira = pair
     await mira.ask("POST", "/v1/settings", {"key": "fits_alerts", "value": "false"})
     await offer(jonas, FLUID)
-    assert await news(mira) == []
+    assert await notifications(mira) == []
     await mira.ask("POST", "/v1/settings", {"key": "fits_alerts", "value": "true"})
     for number in range(FITS_PER_SELLER_MAX + 2):
         await offer(jonas, f"part {number} for Volvo V70")
-    assert len(await news(mira)) == FITS_PER_SELLER_MAX
+    assert len(await notifications(mira)) == FITS_PER_SELLER_MAX
 
 
 async def test_renaming_an_offer_updates_its_compatible_models_only_if_they_came_from_the_title(
@@ -136,4 +138,4 @@ async def test_a_listing_causes_a_recommendation_or_a_compatibility_notification
         hint_id = notice_id("hint", bytes.fromhex(lot))
         service.notices.add(Notice(hint_id, "hint", name, service.participant.clock()))
     await mira.ask("POST", "/v1/garage", {"name": "Saab 9-3"})
-    assert [kind for kind, _ in await news(mira)] == ["hint", "fits"]
+    assert [kind for kind, _ in await notifications(mira)] == ["hint", "fits"]

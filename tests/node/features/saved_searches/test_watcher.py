@@ -26,7 +26,7 @@ WISH: dict[str, Any] = {
 }
 
 
-def wishes_of(household: Household, path: Path | None = None) -> Wishes:
+def saved_searches_of(household: Household, path: Path | None = None) -> Wishes:
     return Wishes(path, household.participant.market, household.author, household.clock)
 
 
@@ -35,7 +35,7 @@ async def test_a_saved_search_reports_a_new_matching_listing_and_publishes_nothi
 ) -> None:
     async with street(MemoryMaker()) as lane:
         ann, ben = await lane.settle("ann", "ben")
-        wishes = wishes_of(ben, tmp_path / "wishes.json")
+        wishes = saved_searches_of(ben, tmp_path / "wishes.json")
         told: list[tuple[Wish, Match]] = []
         wishes.on_fulfilled(lambda wish, match: told.append((wish, match)))
         head = ben.participant.chains.head_seq(ben.author)
@@ -50,16 +50,16 @@ async def test_a_saved_search_reports_a_new_matching_listing_and_publishes_nothi
         assert ben.participant.chains.head_seq(ben.author) == head
         assert len(ann.participant.market.requests) == 0
         # A saved search survives a restart, and a deleted one does not come back.
-        again = wishes_of(ben, tmp_path / "wishes.json")
+        again = saved_searches_of(ben, tmp_path / "wishes.json")
         assert again.held() == [saved]
         again.drop(saved.id[:4])
-        assert wishes_of(ben, tmp_path / "wishes.json").held() == []
+        assert saved_searches_of(ben, tmp_path / "wishes.json").held() == []
 
 
 async def test_own_listings_do_not_match_and_an_expired_search_is_removed() -> None:
     async with street(MemoryMaker()) as lane:
         (ben,) = await lane.settle("ben")
-        wishes = wishes_of(ben)
+        wishes = saved_searches_of(ben)
         lasting = wishes.save(read_listed(WISH))
         brief = wishes.save(read_listed(WISH | {"until_ms": machine_clock() + 60_000}))
         assert wishes.held() == [lasting, brief]
@@ -72,7 +72,7 @@ async def test_own_listings_do_not_match_and_an_expired_search_is_removed() -> N
 async def test_an_invalid_saved_search_is_refused() -> None:
     async with street(MemoryMaker()) as lane:
         (ben,) = await lane.settle("ben")
-        wishes = wishes_of(ben)
+        wishes = saved_searches_of(ben)
         for wrong in ({"side": "offer"}, {"amount": 0}, {"category": "///"}):
             with pytest.raises(UsageError):
                 wishes.save(read_listed(WISH | wrong))

@@ -18,7 +18,7 @@ DAY_MS = 24 * HOUR_MS
 PHONE = "owntracks/lotte/phone"
 
 
-def way(day: int, hour: float = 1, *, sensor: str = PHONE) -> list[PositionFix]:
+def trip_fixes(day: int, hour: float = 1, *, sensor: str = PHONE) -> list[PositionFix]:
     """Return the fixes of a 6 km trip, `day` days before EPOCH_MS plus `hour` hours."""
     begun_ms = EPOCH_MS - day * DAY_MS + int(hour * HOUR_MS)
     return [
@@ -33,7 +33,7 @@ def way(day: int, hour: float = 1, *, sensor: str = PHONE) -> list[PositionFix]:
     ]
 
 
-async def watched(passer: Passer, *names: str) -> tuple[Sensors, CommuteLearner]:
+async def commute_learner(passer: Passer, *names: str) -> tuple[Sensors, CommuteLearner]:
     sensors = Sensors(None, passer.clock)
     for name in names:
         await sensors.listen(name, SensorSettings(title=name, quantity="position"))
@@ -43,9 +43,9 @@ async def watched(passer: Passer, *names: str) -> tuple[Sensors, CommuteLearner]
 async def test_offers_along_a_learnt_commute_are_found_an_hour_before_departure() -> None:
     passer = Passer()
     lot = await passer.lists(aside(3_000))
-    sensors, ways = await watched(passer, PHONE)
+    sensors, ways = await commute_learner(passer, PHONE)
     for week in (3, 2, 1):
-        await sensors.take_positions(way(7 * week))
+        await sensors.take_positions(trip_fixes(7 * week))
         await ways.learn()
         assert bool(passer.rides.planned()) == (week == 1)
     (ride,) = passer.rides.planned()
@@ -55,10 +55,10 @@ async def test_offers_along_a_learnt_commute_are_found_an_hour_before_departure(
 
 async def test_only_enabled_position_sensors_are_used_to_learn_commutes() -> None:
     passer = Passer()
-    sensors, ways = await watched(passer, PHONE)
+    sensors, ways = await commute_learner(passer, PHONE)
     others = "owntracks/ben/phone"
     for week in (3, 2, 1):
-        await sensors.take_positions(way(7 * week, sensor=others))
+        await sensors.take_positions(trip_fixes(7 * week, sensor=others))
     await ways.learn()
     assert not passer.rides.commutes()
     assert [one.sensor for one in sensors.found()] == [others]
@@ -66,7 +66,7 @@ async def test_only_enabled_position_sensors_are_used_to_learn_commutes() -> Non
 
 async def test_undated_old_future_and_imprecise_fixes_are_ignored() -> None:
     passer = Passer()
-    sensors, _ = await watched(passer, PHONE)
+    sensors, _ = await commute_learner(passer, PHONE)
     here = {"sensor": PHONE, "latitude": 52.0, "longitude": 4.0}
     await sensors.take_positions(
         [
@@ -81,15 +81,15 @@ async def test_undated_old_future_and_imprecise_fixes_are_ignored() -> None:
 
 async def test_two_sensors_on_one_trip_count_once_and_outliers_are_dropped() -> None:
     passer = Passer()
-    sensors, ways = await watched(passer, PHONE, "torque")
+    sensors, ways = await commute_learner(passer, PHONE, "torque")
     for day in (14, 7):
-        trip = way(day)
+        trip = trip_fixes(day)
         leap = PositionFix(sensor=PHONE, latitude=0, longitude=0, at_ms=trip[9].at_ms)
         await sensors.take_positions([*trip[:9], leap, *trip[10:]])
-        await sensors.take_positions(way(day, 1.01, sensor="torque"))
+        await sensors.take_positions(trip_fixes(day, 1.01, sensor="torque"))
     await ways.learn()
     assert not passer.rides.commutes()  # two trips may be a coincidence
-    await sensors.take_positions(way(21))
+    await sensors.take_positions(trip_fixes(21))
     await ways.learn()
     (commute,) = passer.rides.commutes()
     assert commute.trips == 3
@@ -100,9 +100,9 @@ async def test_a_learnt_commute_is_retained_for_a_limited_time_without_new_gps_p
     tmp_path: Path,
 ) -> None:
     passer = Passer(tmp_path / "rides.json")
-    sensors, ways = await watched(passer, PHONE)
+    sensors, ways = await commute_learner(passer, PHONE)
     for week in (3, 2, 1):
-        await sensors.take_positions(way(7 * week))
+        await sensors.take_positions(trip_fixes(7 * week))
     await ways.learn()
     (commute,) = passer.rides.commutes()
     passer.rides.learn_more([], 60 * DAY_MS)
@@ -115,9 +115,9 @@ async def test_a_learnt_commute_is_retained_for_a_limited_time_without_new_gps_p
 
 async def test_forgetting_all_commutes_also_deletes_the_positions(tmp_path: Path) -> None:
     passer = Passer()
-    sensors, ways = await watched(passer, PHONE)
+    sensors, ways = await commute_learner(passer, PHONE)
     for week in (3, 2, 1):
-        await sensors.take_positions(way(7 * week))
+        await sensors.take_positions(trip_fixes(7 * week))
 
     async with trio.open_nursery() as nursery:
         nursery.start_soon(ways.run)

@@ -12,7 +12,7 @@ from passby.node.features.sensors.rule_parser import add_when
 from passby.node.trade.automation_rules import read_rules
 
 
-def written(path: Path, text: str, at_s: int) -> None:
+def write_file(path: Path, text: str, at_s: int) -> None:
     """Write a file with a given mtime, because two quick writes may share one."""
     path.write_text(text, "utf-8")
     os.utime(path, (at_s, at_s))
@@ -27,7 +27,7 @@ def test_an_overwritten_value_is_read_each_time(tmp_path: Path, end: str) -> Non
     path = tmp_path / "level"
     file = FileLines(path)
     for at_s, value in enumerate(["42", "43", "43", "7"], 1):
-        written(path, value + end, at_s)
+        write_file(path, value + end, at_s)
         looks = [read(file) for _ in range(3)]
         assert [line for look in looks for line in look] == [value], at_s
 
@@ -35,13 +35,13 @@ def test_an_overwritten_value_is_read_each_time(tmp_path: Path, end: str) -> Non
 def test_a_growing_log_is_read_once_and_a_replaced_log_from_the_start(tmp_path: Path) -> None:
     path = tmp_path / "log.jsonl"
     file = FileLines(path)
-    written(path, "1\n2\n", 1)
+    write_file(path, "1\n2\n", 1)
     assert read(file) == ["1", "2"]
-    written(path, "1\n2\n3\n4", 2)
+    write_file(path, "1\n2\n3\n4", 2)
     assert (read(file), read(file)) == (["3"], [])
-    written(path, "1\n2\n3\n4\n", 3)
+    write_file(path, "1\n2\n3\n4\n", 3)
     assert read(file) == ["4"]
-    written(path, "5\n6\n7\n8\n9\n", 4)
+    write_file(path, "5\n6\n7\n8\n9\n", 4)
     assert read(file) == ["5", "6", "7", "8", "9"]
 
 
@@ -60,7 +60,7 @@ def test_a_file_overwritten_with_similar_content_is_read_again(
 ) -> None:
     file = FileLines(tmp_path / "level")
     for at_s, text in enumerate((before, after), 1):
-        written(file.path, text, at_s)
+        write_file(file.path, text, at_s)
         lines = [line for _ in range(3) for line in read(file)]
         assert lines == text.removeprefix("\ufeff").splitlines()
 

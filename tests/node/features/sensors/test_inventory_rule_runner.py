@@ -56,7 +56,7 @@ class Later:
         return await self._node.say(drafts, note)
 
 
-def says(percent: float, at_ms: int) -> SensorReading:
+def level_reading(percent: float, at_ms: int) -> SensorReading:
     return SensorReading(sensor="shelf", value=percent, unit="%", at_ms=at_ms)
 
 
@@ -65,7 +65,7 @@ async def test_low_stock_is_requested_from_neighbours_and_replenished(lane: Stre
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
     drafts, sensors = watching(ann, LOW)
     await sensors.listen("shelf", SensorSettings(title="Shelf", quantity="level", thing=bottle.id))
-    await sensors.take([says(18, ann.clock())])
+    await sensors.take([level_reading(18, ann.clock())])
     await drafts.check()
     (draft,) = drafts.every()
     assert "18 %" in draft.reason
@@ -80,7 +80,7 @@ async def test_low_stock_is_requested_from_neighbours_and_replenished(lane: Stre
     came = await got(ann)
     whole = await ann.things.merge(bottle, came)
     assert whole.life.amount == 946 + 776
-    await sensors.take([says(100, ann.clock() + 1)])
+    await sensors.take([level_reading(100, ann.clock() + 1)])
     await drafts.check()
     assert len(list(drafts.every())) == 1
 
@@ -101,9 +101,9 @@ async def test_an_implausible_reading_fires_no_rule_and_the_reason_is_shown(
               for at, value in enumerate((15_100.0, 90_000.0))]  # fmt: skip
         await sensors.take(km)
     elif lie == "old":
-        await sensors.take([says(5, now_ms - 2 * 24 * 3_600_000)])
+        await sensors.take([level_reading(5, now_ms - 2 * 24 * 3_600_000)])
     else:
-        await sensors.take([says(5, now_ms)])
+        await sensors.take([level_reading(5, now_ms)])
         await sensors.take([SensorReading(sensor="shelf", value=5, unit="km", at_ms=now_ms + 1)])
     await drafts.check()
     assert not list(drafts.every())
@@ -270,7 +270,7 @@ async def test_records_of_automatic_spending_are_not_evicted_by_newer_rule_draft
         ("tea", "Steak", False),
     ],
 )
-async def test_a_rule_applies_to_the_items_that_it_names(
+async def test_a_rule_applies_only_to_items_whose_name_matches(
     lane: Street, wanted: str, name: str, is_meant: bool
 ) -> None:
     (ann,) = await lane.settle("ann")
@@ -313,7 +313,7 @@ async def test_a_sensor_reading_rechecks_rules_only_for_items_of_the_same_produc
     async with trio.open_nursery() as nursery:
         nursery.start_soon(drafts.run)
         await eventually(lambda: len(judged) == 3)
-        await sensors.take([says(18, ann.clock())])
+        await sensors.take([level_reading(18, ann.clock())])
         await eventually(lambda: len(judged) > 3)
         nursery.cancel_scope.cancel()
     assert judged[3:] == [FLUID.name, FLUID.name]
@@ -353,7 +353,7 @@ async def test_the_explanation_of_a_restock_suggestion_reflects_the_latest_senso
         nonlocal now_ms
         for level in levels:
             now_ms += 600_000
-            await sensors.take([says(level, now_ms)])
+            await sensors.take([level_reading(level, now_ms)])
         await drafts.check()
         return drafts.proposed()[0].reason
 
@@ -363,7 +363,7 @@ async def test_the_explanation_of_a_restock_suggestion_reflects_the_latest_senso
     assert (await reason_after()).endswith("The last reading is over a day old.")
     assert (await reason_after(10, 10, 100)).endswith("there is enough again.")
     (draft,) = drafts.proposed()
-    await sensors.take([says(100, now_ms + 1)])
+    await sensors.take([level_reading(100, now_ms + 1)])
     with pytest.raises(RefusedError, match="no longer applies"):
         await drafts.agree(draft.id)
     assert not ann.participant.market.requests.by(ann.author)

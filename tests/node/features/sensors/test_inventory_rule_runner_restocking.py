@@ -55,7 +55,7 @@ class Shelf:
         is_waiting = self.low_since is not None and step - self.low_since > LATE_H
         self.was_late |= is_waiting or self.level <= 0
 
-    def says(self, step: int) -> float | None:
+    def sensor_reading(self, step: int) -> float | None:
         """Return the sensor's reading, or None while it is silent."""
         if self.dice.random() < 0.1 / 24:
             self.silent_until = step + self.dice.randrange(2, 20)
@@ -102,7 +102,7 @@ async def test_stock_is_reordered_in_time_and_rarely_without_need() -> None:
         home.now_ms += HOUR_MS
         for shelf in shelves:
             shelf.pass_time(step)
-        heard = [(at, shelf.says(step)) for at, shelf in enumerate(shelves)]
+        heard = [(at, shelf.sensor_reading(step)) for at, shelf in enumerate(shelves)]
         await sensors.take(
             [
                 SensorReading(sensor=str(at), value=value, unit="%", at_ms=home.now_ms)

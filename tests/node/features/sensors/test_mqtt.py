@@ -24,7 +24,7 @@ from passby.node.storage.chains import Chains
 from passby.protocol.errors import UsageError
 
 
-def say(broker: Mosquitto, *messages: str, retain: bool = False) -> None:
+def publish_levels(broker: Mosquitto, *messages: str, retain: bool = False) -> None:
     paho.mqtt.publish.multiple(
         [("shelf/level", message, 1, retain) for message in messages],
         hostname="127.0.0.1",
@@ -44,7 +44,7 @@ async def test_no_message_is_lost_over_restarts_of_broker_and_node(tmp_path: Pat
 
     with mosquitto(tmp_path / "broker") as broker:
         address = BrokerAddress(host="127.0.0.1", port=broker.port)
-        await trio.to_thread.run_sync(lambda: say(broker, "0", retain=True))
+        await trio.to_thread.run_sync(lambda: publish_levels(broker, "0", retain=True))
 
         def client() -> Broker:
             return Broker(address, "passby-test", ["shelf/#"], take)
@@ -52,25 +52,25 @@ async def test_no_message_is_lost_over_restarts_of_broker_and_node(tmp_path: Pat
         async with trio.open_nursery() as nursery:
             nursery.start_soon(client().run)
             await trio.sleep(0.5)
-            await trio.to_thread.run_sync(lambda: say(broker, "1", "2"))
+            await trio.to_thread.run_sync(lambda: publish_levels(broker, "1", "2"))
             refusing = False
             await eventually(lambda: len(stored) >= 3)
             nursery.cancel_scope.cancel()
-        await trio.to_thread.run_sync(lambda: say(broker, "3"))
+        await trio.to_thread.run_sync(lambda: publish_levels(broker, "3"))
         await trio.sleep(1.5)
         broker.stop()
         broker.start()
         async with trio.open_nursery() as nursery:
             nursery.start_soon(client().run)
             await eventually(lambda: b"3" in {one.payload for one in stored})
-            await trio.to_thread.run_sync(lambda: say(broker, "4"))
+            await trio.to_thread.run_sync(lambda: publish_levels(broker, "4"))
             await eventually(lambda: b"4" in {one.payload for one in stored})
             nursery.cancel_scope.cancel()
     assert {one.payload for one in stored} == {b"0", b"1", b"2", b"3", b"4"}
     assert {one.payload for one in stored if one.retained} == {b"0"}
 
 
-def listening() -> tuple[SensorSources, Callable[[], set[str]]]:
+def make_sources() -> tuple[SensorSources, Callable[[], set[str]]]:
     """Return sensor sources, and a function that returns the sensors found so far."""
     sensors = Sensors(None, lambda: 1_790_000_000_000)
     things = Inventory(None, cast(Chains, None))
@@ -81,32 +81,32 @@ def listening() -> tuple[SensorSources, Callable[[], set[str]]]:
     return sources, lambda: {one.sensor for one in sensors.found()}
 
 
-async def says(broker: Mosquitto, topic: str) -> None:
+async def publish_reading(broker: Mosquitto, topic: str) -> None:
     send = partial(paho.mqtt.publish.single, topic, "5", 1, port=broker.port)
     await trio.to_thread.run_sync(send)
 
 
 @pytest.mark.e2e
 async def test_a_broker_queues_nothing_for_a_removed_source(tmp_path: Path) -> None:
-    sources, heard = listening()
+    sources, heard = make_sources()
     with mosquitto(tmp_path / "broker") as broker:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(sources.run)
             for topic in ("first", "third"):
                 source = sources.add(f"mqtt://127.0.0.1:{broker.port}")
                 await eventually(lambda: [one.fault for one in sources.every()] == [None])
-                await says(broker, topic)
+                await publish_reading(broker, topic)
                 await eventually(lambda topic=topic: topic in heard())  # type: ignore[misc]
                 sources.remove(source.id)
                 await eventually(lambda: not sources._running)
-                await says(broker, "second")
+                await publish_reading(broker, "second")
             nursery.cancel_scope.cancel()
     assert heard() == {"first", "third"}
 
 
 @pytest.mark.e2e
 async def test_two_topics_of_one_broker_are_subscribed_concurrently(tmp_path: Path) -> None:
-    sources, heard = listening()
+    sources, heard = make_sources()
     with mosquitto(tmp_path / "broker") as broker:
         for topic in ("shelf/#", "cellar/#"):
             sources.add(f"mqtt://127.0.0.1:{broker.port}/{topic}")
@@ -114,8 +114,8 @@ async def test_two_topics_of_one_broker_are_subscribed_concurrently(tmp_path: Pa
             nursery.start_soon(sources.run)
             await eventually(lambda: all(one.fault is None for one in sources.every()))
             await trio.sleep(1.5)  # long enough for a displaced client to reconnect
-            await says(broker, "shelf/level")
-            await says(broker, "cellar/level")
+            await publish_reading(broker, "shelf/level")
+            await publish_reading(broker, "cellar/level")
             await eventually(lambda: heard() == {"shelf/level", "cellar/level"})
             nursery.cancel_scope.cancel()
     assert "already connected" not in (tmp_path / "broker" / "log").read_text()

@@ -30,7 +30,7 @@ JAR = "zigbee2mqtt/jar#level"
 
 
 @asynccontextmanager
-async def hearing(sensors: Sensors, address: str) -> AsyncIterator[SensorSources]:
+async def running_sources(sensors: Sensors, address: str) -> AsyncIterator[SensorSources]:
     shown = HomeAssistantPublisher("ann", "Ann", "1", Inventory(None, cast(Chains, None)), sensors)
     sources = SensorSources(
         None, sensors, MessageParser(UTC), machine_clock, "passby-a", UTC, shown
@@ -42,7 +42,7 @@ async def hearing(sensors: Sensors, address: str) -> AsyncIterator[SensorSources
         nursery.cancel_scope.cancel()
 
 
-def faults(sources: SensorSources) -> str:
+def source_errors(sources: SensorSources) -> str:
     return "".join(one.fault or "" for one in sources.every())
 
 
@@ -79,13 +79,13 @@ async def test_a_device_is_identified_by_its_id_and_not_by_its_name(
         with closing(Sensors(tmp_path / "series.db", machine_clock)) as sensors:
             # The sensor starts without an id, as in data from an earlier version.
             await sensors.listen(JAR, SensorSettings(title="Jar", quantity="level"))
-            async with hearing(sensors, address):
+            async with running_sources(sensors, address):
                 await announce(broker, sensors, device("0x01", "jar"))
                 await send(broker, ("zigbee2mqtt/jar", {"level": 80}))
                 await eventually(lambda: sensors.now(JAR).value == 80)
             await sensors.listen(JAR, SensorSettings(title="Vinegar", quantity="level"))
         with closing(Sensors(tmp_path / "series.db", machine_clock)) as sensors:
-            async with hearing(sensors, address):
+            async with running_sources(sensors, address):
                 await announce(broker, sensors, device("0x01", "pantry"), device("0x02", "jar"))
                 said = ("zigbee2mqtt/pantry", {"level": 30}), ("zigbee2mqtt/jar", {"level": 99})
                 await send(broker, *said)
@@ -105,7 +105,7 @@ async def test_a_door_sensors_state_uses_the_on_and_off_values_from_its_discover
     words = {"payload_on": False, "payload_off": True, "device_class": "door"}
     await sensors.listen(door, SensorSettings(title="Door", quantity="open"))
     with mosquitto(tmp_path / "broker") as broker:
-        async with hearing(sensors, f"mqtt://127.0.0.1:{broker.port}"):
+        async with running_sources(sensors, f"mqtt://127.0.0.1:{broker.port}"):
             await announce(broker, sensors, device("0x03", "door", "contact", **words))
             await send(broker, ("zigbee2mqtt/door", {"contact": True}))
             await eventually(lambda: sensors.now(door).value is not None)
@@ -130,14 +130,14 @@ async def test_a_refused_subscription_is_reported(tmp_path: Path) -> None:
     settings = f"plugin {plugin}\nplugin_opt_config_file {tmp_path / 'rights.json'}\n"
     with mosquitto(tmp_path / "broker", settings) as broker:
         address = f"mqtt://127.0.0.1:{broker.port}"
-        async with hearing(Sensors(None, machine_clock), address) as sources:
-            await eventually(lambda: "your node to subscribe to #;" in faults(sources))
+        async with running_sources(Sensors(None, machine_clock), address) as sources:
+            await eventually(lambda: "your node to subscribe to #;" in source_errors(sources))
             sources.remove(sources.add(address).id)
             part = sources.add(f"{address}/shelf/#")
-            await eventually(lambda: not faults(sources))
+            await eventually(lambda: not source_errors(sources))
             heard = cast(Broker, sources._running[part.id].heard)
             await eventually(lambda: not heard._pending_topics)
-            assert not faults(sources)
+            assert not source_errors(sources)
 
 
 @pytest.mark.e2e
@@ -148,8 +148,10 @@ async def test_a_wrong_broker_password_is_reported_and_adding_the_source_again_r
     log = tmp_path / "broker" / "log"
     with mosquitto(tmp_path / "broker", f"password_file {tmp_path / 'passwords'}\n") as broker:
         address = f"mqtt://ann:{{}}@127.0.0.1:{broker.port}"
-        async with hearing(Sensors(None, machine_clock), address.format("wrong")) as sources:
-            await eventually(lambda: "rejected the username or password" in faults(sources))
+        async with running_sources(
+            Sensors(None, machine_clock), address.format("wrong")
+        ) as sources:
+            await eventually(lambda: "rejected the username or password" in source_errors(sources))
             (running,) = sources._running.values()
             assert cast(Broker, running.heard)._pause_s == REFUSED_AGAIN_S
             sources.add(address.format("wrong"))

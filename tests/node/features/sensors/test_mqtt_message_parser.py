@@ -29,7 +29,9 @@ FIELD_NAMES = (
 )
 
 
-def told(topics: MessageParser, topic: str, payload: Any, *, retained: bool = False) -> list[Told]:
+def parse_message(
+    topics: MessageParser, topic: str, payload: Any, *, retained: bool = False
+) -> list[Told]:
     raw = (
         payload
         if isinstance(payload, bytes)
@@ -38,7 +40,7 @@ def told(topics: MessageParser, topic: str, payload: Any, *, retained: bool = Fa
     return list(topics.read(topic, raw, NOW_MS, retained=retained))
 
 
-def plain(one: Told) -> tuple[Any, ...]:
+def as_tuple(one: Told) -> tuple[Any, ...]:
     match one:
         case SensorReading():
             return (one.sensor, one.value, one.unit, one.at_ms)
@@ -54,17 +56,17 @@ def plain(one: Told) -> tuple[Any, ...]:
 def test_each_message_gives_its_expected_readings(shape: Shape) -> None:
     topics = MessageParser(timezone(timedelta(hours=1)))
     for topic, payload in shape.before:
-        told(topics, topic, payload, retained=True)
-    found = told(topics, shape.topic, shape.payload, retained=shape.retained)
-    assert [plain(one) for one in found] == shape.says
+        parse_message(topics, topic, payload, retained=True)
+    found = parse_message(topics, shape.topic, shape.payload, retained=shape.retained)
+    assert [as_tuple(one) for one in found] == shape.says
 
 
 def test_at_most_two_thousand_topics_are_remembered() -> None:
     topics = MessageParser(UTC)
     for number in range(2_100):
         config = {"stat_t": f"s/{number}", "unit_of_meas": "%"}
-        told(topics, f"homeassistant/sensor/{number}/config", config)
-        told(topics, f"homie/d/n/{number}/$unit", "%")
+        parse_message(topics, f"homeassistant/sensor/{number}/config", config)
+        parse_message(topics, f"homie/d/n/{number}/$unit", "%")
     assert len(topics._announced) == len(topics._homie) == 2_000
 
 
@@ -104,7 +106,7 @@ HOSTILE = {
 def test_malicious_messages_cause_no_error_and_no_non_finite_value(topic: str) -> None:
     topics = MessageParser(UTC)
     for payload in HOSTILE[topic]:
-        for one in told(topics, topic, payload):
+        for one in parse_message(topics, topic, payload):
             msgspec.json.encode(one)
             assert not isinstance(one, SensorReading) or math.isfinite(one.value)
 
@@ -122,7 +124,10 @@ def test_malicious_messages_cause_no_error_and_no_non_finite_value(topic: str) -
 )
 def test_arbitrary_json_on_any_topic_is_parsed_or_ignored(topic: str, said: object) -> None:
     topics = MessageParser(UTC)
-    for one in [*told(topics, topic, json.dumps(said)), *told(topics, "q", json.dumps(said))]:
+    for one in [
+        *parse_message(topics, topic, json.dumps(said)),
+        *parse_message(topics, "q", json.dumps(said)),
+    ]:
         msgspec.json.encode(one)
 
 
@@ -130,7 +135,7 @@ def test_endless_announcements_use_bounded_memory() -> None:
     topics = MessageParser(UTC)
     for number in range(300):
         config = {"stat_t": "s", "val_tpl": f"{{{{ value_json.v{number} }}}}"}
-        told(
+        parse_message(
             topics, f"homeassistant/sensor/{number}/config", {**config, "unit_of_meas": "%" * 9999}
         )
     kept = topics._announced["s"].values()

@@ -30,7 +30,7 @@ from passby.node.features.sensors.registry import Sensors, SensorSettings
 from passby.node.features.sensors.sources import SensorSources
 
 
-def said(folder: Path, log: Log) -> list[tuple[object, ...] | None]:
+def read_log(folder: Path, log: Log) -> list[tuple[object, ...] | None]:
     """Poll a log file until it is exhausted, and return its readings."""
     (folder / log.file).write_text("\n".join([*log.lines, ""]))
     files, found = FollowedFiles(folder, MessageParser(ZONE), ZONE), []
@@ -51,7 +51,7 @@ def said(folder: Path, log: Log) -> list[tuple[object, ...] | None]:
 @pytest.mark.parametrize("log", LOGS, ids=lambda log: log.why)
 def test_each_car_log_gives_its_expected_readings(tmp_path: Path, log: Log) -> None:
     # Undated readings are dropped, because the file is read again at each start.
-    assert said(tmp_path, log) == [
+    assert read_log(tmp_path, log) == [
         one for one in log.says if one is None or one[-1] or len(one) < 3
     ]
 

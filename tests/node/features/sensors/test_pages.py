@@ -16,7 +16,7 @@ from passby.node.lab.demo.local_cluster import wait_for
 pytestmark = pytest.mark.e2e
 
 
-def says(file: Path, *readings: tuple[str, str, float, float]) -> None:
+def append_readings(file: Path, *readings: tuple[str, str, float, float]) -> None:
     """Append readings to a file, each as (name, unit, value, hours ago)."""
     now_s = time.time()
     with file.open("a") as lines:
@@ -31,9 +31,11 @@ def test_low_stock_suggests_a_wanted_listing_that_is_published_when_the_user_app
     anna, bo = both
     oil = added(anna, "1 litre of chain oil")
     file = tmp_path / "shelf.json"
-    says(file, ("oil-shelf", "%", 0.9, 50), ("oil-shelf", "%", 0.8, 2))
+    append_readings(file, ("oil-shelf", "%", 0.9, 50), ("oil-shelf", "%", 0.8, 2))
     assert anna.post("/sensors/sources", address=f"file:{file}").status == 303
-    asked = wait_for("the sensor", lambda: _with(anna, "/sensors", "“oil-shelf” reports"))
+    asked = wait_for(
+        "the sensor", lambda: _page_if_contains(anna, "/sensors", "“oil-shelf” reports")
+    )
     assert "“oil-shelf” reports a level of 80 %. Which item is it for?" in asked
     # The item with a similar name is preselected.
     page = anna.get("/sensors").page
@@ -46,8 +48,10 @@ def test_low_stock_suggests_a_wanted_listing_that_is_published_when_the_user_app
     assert anna.post("/rules/ready/low", on="yes").goes_to == "/rules#low"
     assert 'aria-checked="true"' in anna.get("/rules").page.partition(switch)[2][:200]
     # A single low reading does not trigger a request.
-    says(file, *(("oil-shelf", "%", 0.18, hours) for hours in (0.02, 0.01, 0)))
-    home = wait_for("the proposal", lambda: _with(anna, "/", "post a wanted listing for 900 ml?"))
+    append_readings(file, *(("oil-shelf", "%", 0.18, hours) for hours in (0.02, 0.01, 0)))
+    home = wait_for(
+        "the proposal", lambda: _page_if_contains(anna, "/", "post a wanted listing for 900 ml?")
+    )
     assert "Your turn" in home
     shown = anna.read(oil)
     assert "180 ml 18 %" in shown
@@ -68,15 +72,17 @@ def test_the_item_page_explains_an_ignored_reading_and_keeps_the_last_valid_valu
     anna, _ = both
     tank = added(anna, "100 litres of rain water")
     file = tmp_path / "tank.json"
-    says(file, ("rain", "%", 0.7, 1))
+    append_readings(file, ("rain", "%", 0.7, 1))
     anna.post("/sensors/sources", address=f"file:{file}")
-    wait_for("the sensor", lambda: _with(anna, "/sensors", "“rain” reports"))
+    wait_for("the sensor", lambda: _page_if_contains(anna, "/sensors", "“rain” reports"))
     thing = tank.rpartition("/")[2]
     anna.post("/sensors", sensor="tank.json#rain", thing=thing, quantity="level")
-    says(file, ("rain", "%", 0.6, 0))
-    wait_for("its value", lambda: _with(anna, tank, "60 l 60 %"))
-    says(file, ("rain", "km", 3, 0))
-    page = wait_for("the doubt", lambda: _with(anna, tank, "The latest reading was ignored."))
+    append_readings(file, ("rain", "%", 0.6, 0))
+    wait_for("its value", lambda: _page_if_contains(anna, tank, "60 l 60 %"))
+    append_readings(file, ("rain", "km", 3, 0))
+    page = wait_for(
+        "the doubt", lambda: _page_if_contains(anna, tank, "The latest reading was ignored.")
+    )
     assert "The reading is in the wrong kind of unit." in page
     assert "60 l 60 %" in page
     (number,) = [
@@ -95,7 +101,9 @@ def test_a_wanted_listing_that_a_rule_posts_automatically_is_notified_and_can_be
     said = "when the flour is under 200 g, ask for more, without asking"
     assert anna.post("/rules", words=said).goes_to == "/rules?done=added#own"
     anna.post(f"{flour}/left", left="0")
-    home = wait_for("the deed", lambda: _with(anna, "/", "Flour: wanted listing posted"))
+    home = wait_for(
+        "the deed", lambda: _page_if_contains(anna, "/", "Flour: wanted listing posted")
+    )
     assert "Undo" in home
     (notice,) = [one for one in anna.home.get("/v1/news")["notices"] if "Flour" in one["text"]]
     assert (notice["kind"], "passby item rule undo" in notice["text"]) == ("rule", True)
@@ -113,7 +121,9 @@ def test_a_minimum_stock_can_be_set_and_triggers_a_prompt(both: tuple[Browser, B
     assert anna.post(f"{glue}/least", least="250 ml").goes_to == f"{glue}?done=noted"
     assert "at least 250 ml" in anna.read(glue)
     anna.post(f"{glue}/left", left="125")
-    page = wait_for("the proposal", lambda: _with(anna, "/rules", "Glue: post a wanted listing"))
+    page = wait_for(
+        "the proposal", lambda: _page_if_contains(anna, "/rules", "Glue: post a wanted listing")
+    )
     assert "Your minimum stock is 250 ml." in page
 
 
@@ -136,7 +146,7 @@ def test_an_unparseable_rule_is_refused_and_its_text_is_kept_in_the_form(
         assert Browser(anna.home, "door").get(path).status == 403  # Forbidden
 
 
-def _with(browser: Browser, path: str, text: str) -> str:
+def _page_if_contains(browser: Browser, path: str, text: str) -> str:
     """Return a page's text if it contains `text`, or an empty string."""
     page = browser.read(path)
     return page if text in page else ""

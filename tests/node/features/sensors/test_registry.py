@@ -31,7 +31,7 @@ def clock() -> Clock:
     return Clock()
 
 
-async def listening(clock: Clock, quantity: str, path: Path | None = None) -> Sensors:
+async def registry_with_sensor(clock: Clock, quantity: str, path: Path | None = None) -> Sensors:
     sensors = Sensors(path, clock)
     await sensors.listen("s", SensorSettings(title="Shelf", quantity=quantity))
     return sensors
@@ -57,7 +57,7 @@ def reading(value: float, at_ms: int | None, unit: str = "") -> SensorReading:
 async def test_implausible_readings_are_flagged(
     clock: Clock, quantity: str, values: list[tuple[float, float]], doubt: Doubt | None
 ) -> None:
-    sensors = await listening(clock, quantity)
+    sensors = await registry_with_sensor(clock, quantity)
     for hour, value in values:
         clock.now_ms = START_MS + int(hour * HOUR_MS)
         await sensors.take([reading(value, clock.now_ms)])
@@ -68,7 +68,7 @@ async def test_implausible_readings_are_flagged(
 
 
 async def test_compatible_units_are_converted_and_others_are_flagged(clock: Clock) -> None:
-    sensors = await listening(clock, "amount")
+    sensors = await registry_with_sensor(clock, "amount")
     await sensors.take([reading(0.5, START_MS, "L")])
     assert sensors.now("s").value == 500
     await sensors.take([reading(20, START_MS + 1, "°C")])
@@ -76,7 +76,7 @@ async def test_compatible_units_are_converted_and_others_are_flagged(clock: Cloc
 
 
 async def test_a_reading_from_a_retained_mqtt_message_counts_as_stale(clock: Clock) -> None:
-    sensors = await listening(clock, "level")
+    sensors = await registry_with_sensor(clock, "level")
     await sensors.take([reading(50, None)])
     assert (sensors.now("s").value, sensors.now("s").is_stale) == (50, True)
     await sensors.take([reading(40, START_MS)])
@@ -109,7 +109,7 @@ async def test_a_sensor_with_a_key_rejects_replayed_and_unsigned_readings(clock:
 async def test_a_series_survives_a_restart_at_minute_hour_and_day_resolution(
     tmp_path: Path, clock: Clock
 ) -> None:
-    sensors = await listening(clock, "level", tmp_path / "series.db")
+    sensors = await registry_with_sensor(clock, "level", tmp_path / "series.db")
     whole = START_MS - START_MS % DAY_MS
     clock.now_ms = whole + 2 * DAY_MS
     await sensors.take([reading(at % 60, whole + at * 60_000) for at in range(48 * 60)])
@@ -128,7 +128,7 @@ async def test_a_series_survives_a_restart_at_minute_hour_and_day_resolution(
 async def test_a_reading_that_failed_to_be_stored_is_accepted_when_redelivered(
     clock: Clock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    key, sensors = SigningKey(bytes(32)), await listening(clock, "weight")
+    key, sensors = SigningKey(bytes(32)), await registry_with_sensor(clock, "weight")
     signed = read_signed("s", sign_reading(key, 1, START_MS, "weight", 5, "g"), START_MS)
 
     def full(_readings: object) -> None:
@@ -147,7 +147,7 @@ async def test_a_reading_that_failed_to_be_stored_is_accepted_when_redelivered(
 async def test_readings_with_the_same_timestamp_are_all_stored(
     tmp_path: Path, clock: Clock
 ) -> None:
-    sensors = await listening(clock, "level", tmp_path / "series.db")
+    sensors = await registry_with_sensor(clock, "level", tmp_path / "series.db")
     await sensors.take([reading(value, START_MS) for value in (80, 40, 10)])
     sensors.close()
     again = Sensors(tmp_path / "series.db", clock)
@@ -161,7 +161,7 @@ async def test_readings_with_the_same_timestamp_are_all_stored(
 async def test_a_clock_that_was_ahead_does_not_block_later_readings(
     tmp_path: Path, clock: Clock
 ) -> None:
-    sensors = await listening(clock, "level", tmp_path / "series.db")
+    sensors = await registry_with_sensor(clock, "level", tmp_path / "series.db")
     clock.now_ms = START_MS + 4 * 365 * DAY_MS
     await sensors.take([reading(80, clock.now_ms)])
     clock.now_ms = START_MS
@@ -174,7 +174,7 @@ async def test_a_clock_that_was_ahead_does_not_block_later_readings(
 async def test_a_sensor_stuck_at_one_value_is_still_flagged_after_a_restart(
     tmp_path: Path, clock: Clock
 ) -> None:
-    sensors = await listening(clock, "temperature", tmp_path / "series.db")
+    sensors = await registry_with_sensor(clock, "temperature", tmp_path / "series.db")
     for minute in range(0, 3 * 24 * 60, 10):
         clock.now_ms = START_MS + minute * 60_000
         await sensors.take([reading(20, clock.now_ms)])
@@ -188,7 +188,9 @@ async def test_a_sensor_stuck_at_one_value_is_still_flagged_after_a_restart(
     assert again.now("s").doubt is None
 
 
-async def test_a_discovered_sensors_last_reading_is_used_once_it_is_enabled(clock: Clock) -> None:
+async def test_enabling_a_discovered_sensor_uses_the_reading_received_before_it_was_enabled(
+    clock: Clock,
+) -> None:
     sensors = Sensors(None, clock)
     await sensors.take([reading(18, START_MS, "%")])
     said = SensorSettings(title="Shelf", quantity="battery")
@@ -200,7 +202,7 @@ async def test_a_discovered_sensors_last_reading_is_used_once_it_is_enabled(cloc
 
 async def test_a_repeated_old_reading_is_counted_at_most_once(tmp_path: Path, clock: Clock) -> None:
     for _ in range(3):
-        sensors = await listening(clock, "level", tmp_path / "series.db")
+        sensors = await registry_with_sensor(clock, "level", tmp_path / "series.db")
         await sensors.take([reading(30, START_MS - 30 * DAY_MS)])
         assert (sensors.now("s").value, sensors.now("s").is_stale) == (30, True)
         days = await sensors.series("s", START_MS - 40 * DAY_MS, START_MS)

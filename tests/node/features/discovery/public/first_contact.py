@@ -120,7 +120,7 @@ def main() -> None:
     parser.add_argument("--extra-rtt-ms", type=int, default=0, help="added to every round trip")
     parser.add_argument("--next-cell", action="store_true", help="put the homes in adjacent cells")
     options = parser.parse_args()
-    # trio shuffles the tasks that are ready. Hypothesis seeds it through the same two names.
+    # trio randomises its scheduling order. Seed it through the private names that Hypothesis uses.
     trio._core._run._ALLOW_DETERMINISTIC_SCHEDULING = True
     results = []
     for seed in range(options.seeds):

@@ -61,7 +61,7 @@ def test_floods_neither_grow_the_table_nor_evict_a_plausible_record():
     assert len(candidates) == CANDIDATES_MAX
 
 
-def test_a_lookup_that_repeats_a_record_does_not_end_its_backoff():
+def test_finding_a_provider_record_again_does_not_reset_its_dial_backoff():
     candidates = Candidates()
     candidates.add([REAL], CELL, 0)
     candidate = best(candidates)

@@ -226,7 +226,7 @@ async def test_a_node_reports_an_outage_and_announces_again_after_it(autojump_cl
         assert dht.servers[0].providers[key_of(TOPIC)]
 
 
-async def test_a_node_with_a_neighbour_notices_an_outage_when_it_loses_its_relays(autojump_clock):
+async def test_a_connected_node_reports_being_offline_when_it_loses_its_relays(autojump_clock):
     dht = SimulatedDht(1)
     ann, ben = pair(dht)
     async with ann.running(), ben.running():
@@ -248,7 +248,7 @@ async def test_a_provider_that_does_not_speak_passby_is_dialled_once(autojump_cl
         assert [address for _at_s, address in ann.dials] == [server.address]
 
 
-async def test_dialling_stops_with_enough_neighbours(autojump_clock):
+async def test_dialling_stops_once_the_node_has_enough_peers(autojump_clock):
     dht = SimulatedDht(1)
     others = [SimulatedHome(dht, f"other {n}", f"91.{n}.0.2") for n in range(40)]
     dht.plant(key_of(TOPIC), {one.peer_id: one.address.rpartition("/p2p/")[0] for one in others})

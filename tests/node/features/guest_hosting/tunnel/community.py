@@ -42,7 +42,7 @@ class _ThisNamespace(Namespace):
 
 
 class MemberNode(LocalNode):
-    """A node that runs in a house. `host` is its name at the front."""
+    """A member's node behind a home router. `host` is its host name at the tunnel server."""
 
     def __init__(self, house: House, folder: Path, name: str, port: int) -> None:
         super().__init__(folder, name, CELL, port, machine_clock())
@@ -65,7 +65,7 @@ class MemberNode(LocalNode):
 
 
 class Community(NamedTuple):
-    """Ada offers tunnels. Bo has joined by her invite, and Cleo by her community link."""
+    """Ada runs the tunnel server. Bo joined by her invite, and Cleo by her community link."""
 
     ada: LocalNode
     bo: MemberNode

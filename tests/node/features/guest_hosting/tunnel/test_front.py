@@ -116,7 +116,7 @@ def _flood(world: Community, phone: Phone, source: str, *, sends_hello: bool) ->
                 with suppress(ssl.SSLWantReadError):
                     tls.do_handshake()
                 plain.sendall(hello.read())
-        if source == PUBLIC and sends_hello:  # a straggler of the flood may evict the phone
+        if source == PUBLIC and sends_hello:  # a late flood connection may evict the phone's
             wait_for("the phone", lambda: phone.status() == 200)
         else:
             assert phone.status() == 200

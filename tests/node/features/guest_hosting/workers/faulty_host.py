@@ -1,4 +1,7 @@
-"""Runs the real fork server with one worker. A guest fails as the file `fault` in its home says."""
+"""Runs the real fork server with one worker, and injects failures into guests.
+
+The file `fault` in a guest's data directory selects the failure.
+"""
 
 import os
 import sys

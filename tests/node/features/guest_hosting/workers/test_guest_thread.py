@@ -14,7 +14,7 @@ from passby.node.home.data_directory import Home
     ("own_share", "is_alone", "is_throttled"),
     [(1, False, True), (0.2, False, False), (0.2, True, True)],
 )
-def test_a_guest_in_a_busy_process_pauses_only_for_work_that_is_its_own(
+def test_a_guest_in_a_busy_worker_process_is_throttled_only_for_its_own_cpu_time(
     monkeypatch, own_share, is_alone, is_throttled
 ):
     worked_s, pauses = 0, []
@@ -34,7 +34,7 @@ def test_a_guest_in_a_busy_process_pauses_only_for_work_that_is_its_own(
 
 
 @pytest.mark.parametrize(("cpu_s", "is_starved"), [(0, False), (0.05, True), (4, False)])
-def test_a_thread_that_gets_a_little_cpu_time_is_starved_and_not_hung(
+def test_a_thread_that_gets_little_cpu_time_counts_as_starved_rather_than_hung(
     tmp_path, monkeypatch, cpu_s, is_starved
 ):
     stat = tmp_path / "stat"

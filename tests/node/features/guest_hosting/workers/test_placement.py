@@ -32,7 +32,7 @@ def test_a_guest_that_keeps_crashing_a_full_worker_ends_up_alone(culprit):
     assert placement.members(placement.group_of(culprit)) == [culprit]
 
 
-def test_crashes_of_all_guests_add_only_the_spare_workers():
+def test_the_worker_count_grows_by_at_most_the_spare_workers_if_every_guest_crashes():
     placement = Placement(2)
     group_sizes(placement, NAMES)
     for name in NAMES:

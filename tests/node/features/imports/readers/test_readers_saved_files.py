@@ -40,7 +40,7 @@ def saved_files(name: str) -> list[SavedFile]:
     return found
 
 
-def told(lot: LotDraft) -> str:
+def summarise(lot: LotDraft) -> str:
     """Summarise a listing as amount, name and price, such as "3 Tea, 2.50 EUR"."""
     payload, price = lot.payload, lot.payload.price
     unit = "" if payload.unit is Unit.PIECE else payload.unit.name.lower()
@@ -52,7 +52,7 @@ def told(lot: LotDraft) -> str:
     return f"{how}{lot.amount}{unit} {payload.name}, {money}{per}"
 
 
-def more_of(lot: LotDraft) -> set[str]:
+def extra_fields(lot: LotDraft) -> set[str]:
     payload = lot.payload
     until = f"until {from_ms(lot.until_ms, UTC):%Y-%m-%d %H:%M}"
     found = {until, until[: -len(" 18:00")]}
@@ -72,8 +72,8 @@ def compare(row: LotDraft | BadRow, wanted: str) -> None:
         assert words.casefold() in f"{row.reason} {row.hint}".casefold()
     else:
         lot, *more = wanted.split("; ")
-        assert told(row) == lot
-        assert set(more) <= more_of(row)
+        assert summarise(row) == lot
+        assert set(more) <= extra_fields(row)
 
 
 @pytest.mark.parametrize(

@@ -18,7 +18,7 @@ FILES = Path(__file__).parent / "web"
 READING = ReadOptions(now_ms=to_ms(datetime(2026, 11, 22, 18, 30, tzinfo=UTC)))
 
 
-def said(row: LotDraft | BadRow) -> str:
+def summarise(row: LotDraft | BadRow) -> str:
     """Summarise a row: its kind, amount, name and price."""
     if isinstance(row, BadRow):
         return f"{'gone' if isinstance(row, GoneRow) else 'bad'}: {row.reason}"
@@ -72,15 +72,15 @@ def said(row: LotDraft | BadRow) -> str:
     ],
 )
 def test_each_shop_file_gives_its_expected_rows(name: str, rows: list[str]) -> None:
-    assert [said(row) for row in read_file(FILES / name, READING)] == rows
+    assert [summarise(row) for row in read_file(FILES / name, READING)] == rows
 
 
 def test_product_data_shared_by_several_offers_applies_to_each() -> None:
-    rows = [said(row) for row in read_file(FILES / "several.jsonld", READING)]
+    rows = [summarise(row) for row in read_file(FILES / "several.jsonld", READING)]
     assert rows == ["offer: 1 Canvas bag, 500 USD", "offer: 1 Canvas bag, large, 800 USD"]
 
 
-def test_an_offer_expires_when_its_price_does() -> None:
+def test_an_imported_offer_expires_at_the_end_of_its_prices_validity() -> None:
     (row,) = read_file(FILES / "product.jsonld", READING)
     assert isinstance(row, LotDraft)
     assert row.until_ms == to_ms(datetime(2031, 7, 1, tzinfo=UTC)) - 1
@@ -110,7 +110,7 @@ def test_a_saved_page_is_read_like_its_embedded_json_ld(tmp_path: Path) -> None:
     script = f'<script type="application/ld+json">{data}</script>\n'
     path.write_text(f"<!doctype html>\n<title>Shop</title><script>a<b</script>\n{script}{script}")
     rows = list(read_file(path, READING))
-    assert [said(row) for row in rows] == ["offer: 1 Hand & nail brush, 480 EUR"] * 2
+    assert [summarise(row) for row in rows] == ["offer: 1 Hand & nail brush, 480 EUR"] * 2
     assert [row.line for row in rows] == [3, 3 + data.count("\n") + 1]
     path.write_text("<!doctype html><title>Shop</title>")
     with pytest.raises(UsageError, match="a page without"):
@@ -125,8 +125,8 @@ def test_line_endings_and_encoding_do_not_change_the_result(
     text = (FILES / name).read_text(encoding="utf-8").replace("\n", "\r\n")
     path = tmp_path / name
     path.write_bytes(f"\r\n{text}".encode(codec))
-    rows = [said(row) for row in read_file(path, READING)]
-    assert rows == [said(row) for row in read_file(FILES / name, READING)]
+    rows = [summarise(row) for row in read_file(path, READING)]
+    assert rows == [summarise(row) for row in read_file(FILES / name, READING)]
 
 
 @pytest.mark.parametrize("stock", [{}, {"inventoryLevel": {"value": 5, "unitCode": "KGM"}}])

@@ -51,7 +51,7 @@ def test_columns_are_mapped_and_constants_fill_missing_fields(tmp_path: Path) ->
     assert tea.until_ms == NOW + 35 * 86_400_000
 
 
-def test_columns_named_like_fields_are_used_as_they_are(tmp_path: Path) -> None:
+def test_columns_named_after_listing_fields_need_no_mapping(tmp_path: Path) -> None:
     file = table(
         tmp_path,
         "side;name;amount;unit;step;minimum;price;at;condition;best_before;who\n"

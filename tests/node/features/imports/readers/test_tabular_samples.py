@@ -36,7 +36,7 @@ def lots(name: str, reading: ReadOptions = READING) -> list[LotDraft]:
     return [row for row in read(name, reading) if isinstance(row, LotDraft)]
 
 
-def told(lot: LotDraft) -> str:
+def summarise(lot: LotDraft) -> str:
     """Summarise a listing as amount, name and price, such as "3 Tea, 2.50 EUR"."""
     payload, price = lot.payload, lot.payload.price
     unit = "" if payload.unit is Unit.PIECE else payload.unit.name.lower()
@@ -116,7 +116,7 @@ def told(lot: LotDraft) -> str:
     ],
 )
 def test_each_table_gives_its_expected_listings(name: str, rows: list[str]) -> None:
-    assert [told(lot) for lot in lots(name)] == rows
+    assert [summarise(lot) for lot in lots(name)] == rows
 
 
 def test_sold_out_rows_are_reported_so_that_their_listings_can_close() -> None:
@@ -152,7 +152,7 @@ def test_an_ambiguous_price_is_not_guessed() -> None:
 
 def test_a_dollar_sign_means_the_users_own_dollar_currency() -> None:
     found = lots("own-dollar.csv", READING._replace(currency="CAD"))
-    assert [told(lot) for lot in found] == ["1 Canoe, 250.00 CAD", "1 Paddle, 20.50 CAD"]
+    assert [summarise(lot) for lot in found] == ["1 Canoe, 250.00 CAD", "1 Paddle, 20.50 CAD"]
 
 
 def test_the_detected_format_is_summarised_in_one_line() -> None:
@@ -168,7 +168,7 @@ def test_the_first_word_of_a_plain_list_is_not_taken_for_a_header(tmp_path: Path
     path = tmp_path / "list.txt"
     path.write_text("Spade\nRake\n")
     found = list(read_file(path, READING, Columns(constants={"price": "free"})))
-    assert [told(row) for row in found if isinstance(row, LotDraft)] == [
+    assert [summarise(row) for row in found if isinstance(row, LotDraft)] == [
         "1 Spade, 0.00 EUR",
         "1 Rake, 0.00 EUR",
     ]
@@ -251,5 +251,5 @@ def test_html_tags_and_entities_are_removed_from_text() -> None:
     assert soap.payload.text == "Mild & plain"
 
 
-def test_a_category_keeps_its_vowel_signs() -> None:
+def test_a_category_in_hindi_or_thai_keeps_its_combining_vowel_marks() -> None:
     assert [lot.payload.category for lot in lots("vowel-signs.csv")] == ["हिन्दी-किताब", "ชาเขียว"]

@@ -31,7 +31,7 @@ def read(folder: Path, text: str, **constants: str) -> TableLots:
     )
 
 
-def told(row: LotDraft | BadRow) -> str:
+def summarise(row: LotDraft | BadRow) -> str:
     if isinstance(row, LotDraft):
         price = row.payload.price
         return f"{row.payload.name}: {row.amount} for {price.total_minor(row.amount, NOW_MS)}"
@@ -161,7 +161,7 @@ def test_the_missing_price_hint_first_says_that_the_file_looks_like_contacts(
 def test_shop_exports_give_the_offers_that_the_shop_itself_would_show(
     tmp_path: Path, text: str, rows: list[str]
 ) -> None:
-    assert list(map(told, read(tmp_path, text))) == rows
+    assert list(map(summarise, read(tmp_path, text))) == rows
 
 
 @pytest.mark.parametrize("end", ["Dec-24-31 06:09:06 PST", "24-Dez-31 15:09:06 MEZ"])
@@ -206,7 +206,7 @@ def test_an_export_with_a_column_removed_still_skips_closed_listings_when_import
         kept = [at for at, title in enumerate(titles) if title not in lost]
         text = "\n".join(",".join(row[at] for at in kept) for row in (titles, *rows))
         lots = read(tmp_path, text.replace("thing", called))
-        return [(told(one), isinstance(getattr(one, "payload", None), Offer)) for one in lots]
+        return [(summarise(one), isinstance(getattr(one, "payload", None), Offer)) for one in lots]
 
     for lost in ("day", "kind", "amount", "left", "unit", "text", "id"):
         assert without(lost) == [("Drill: 3 for 300", True)], lost
@@ -222,7 +222,7 @@ def test_a_remark_like_sold_to_juan_marks_a_row_sold_out_but_sold_by_the_piece_d
     there = ("vendu à la pièce", "VENDU A LA PIECE", "Vendido a granel", "vendu le kilo")
     rows = "".join(f"Lampe;15,00 €;{remark}\n" for remark in (*gone, *there))
     found = read(tmp_path, f"Désignation;Prix;Remarques\n{rows}")
-    assert list(map(told, found)) == 4 * ["gone"] + 4 * ["Lampe: 1 for 1500"]
+    assert list(map(summarise, found)) == 4 * ["gone"] + 4 * ["Lampe: 1 for 1500"]
 
 
 def test_a_decimal_comma_implies_day_first_dates(tmp_path: Path) -> None:

@@ -26,7 +26,7 @@ NOW_MS = 1_800_000_000_000
 FLUID = Product(name="Brake fluid", unit=Unit.MILLILITRE, gtin="4006381333931", batch="L-7")
 
 
-def fluid_life(*happened: tuple[ItemEventKind, int]) -> list[LifeStep]:
+def fluid_history(*happened: tuple[ItemEventKind, int]) -> list[LifeStep]:
     steps = [next_step(None, NOW_MS, ItemEventKind.MADE, FLUID, bytes(16), amount=500)]
     for kind, amount in happened:
         steps.append(next_step(steps[-1].id, NOW_MS, kind, Detail(), bytes(16), amount=amount))
@@ -34,7 +34,7 @@ def fluid_life(*happened: tuple[ItemEventKind, int]) -> list[LifeStep]:
 
 
 def events_of(*happened: tuple[ItemEventKind, int]) -> list[dict[str, Any]]:
-    document = epcis_document(fluid_life(*happened), NOW_MS)
+    document = epcis_document(fluid_history(*happened), NOW_MS)
     events: list[dict[str, Any]] = document["epcisBody"]["eventList"]
     return events
 
@@ -49,12 +49,12 @@ def test_an_item_history_round_trips_through_epcis(steps: list[LifeStep]) -> Non
 
 
 def test_exports_of_one_history_at_different_times_contain_the_same_events() -> None:
-    steps = fluid_life((ItemEventKind.OPENED, 0))
+    steps = fluid_history((ItemEventKind.OPENED, 0))
     first, second = (epcis_document(steps, now_ms) for now_ms in (NOW_MS, NOW_MS + 1))
     assert first["epcisBody"] == second["epcisBody"]
 
 
-def test_quantities_are_given_by_product_and_batch() -> None:
+def test_epcis_event_quantities_identify_the_product_by_gtin_and_batch() -> None:
     used = events_of(
         (ItemEventKind.OPENED, 0), (ItemEventKind.USED, 100), (ItemEventKind.USED, 400)
     )[1:]
@@ -91,7 +91,7 @@ def test_the_owners_signatures_are_included() -> None:
 
 
 def test_an_altered_document_is_refused() -> None:
-    document = epcis_document(fluid_life((ItemEventKind.USED, 100)), NOW_MS)
+    document = epcis_document(fluid_history((ItemEventKind.USED, 100)), NOW_MS)
     document["epcisBody"]["eventList"][1]["quantityList"][0]["quantity"] = 10
     with pytest.raises(UsageError, match="Event 2 has been altered"):
         read_epcis(document)
@@ -99,7 +99,7 @@ def test_an_altered_document_is_refused() -> None:
 
 def test_an_exported_history_with_an_event_removed_is_refused_on_import() -> None:
     document = epcis_document(
-        fluid_life((ItemEventKind.OPENED, 0), (ItemEventKind.USED, 1)), NOW_MS
+        fluid_history((ItemEventKind.OPENED, 0), (ItemEventKind.USED, 1)), NOW_MS
     )
     del document["epcisBody"]["eventList"][1]
     with pytest.raises(UsageError, match="is incomplete"):

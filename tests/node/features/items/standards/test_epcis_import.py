@@ -14,7 +14,7 @@ from passby.protocol.units import Unit
 FLUID = Product(name="Brake fluid", unit=Unit.MILLILITRE)
 
 
-def life_of(*happened: tuple[ItemEventKind, int, Detail]) -> list[LifeStep]:
+def history_of(*happened: tuple[ItemEventKind, int, Detail]) -> list[LifeStep]:
     steps = [next_step(None, 1, ItemEventKind.MADE, FLUID, bytes(16), amount=500)]
     for at_ms, (kind, amount, said) in enumerate(happened, 2):
         steps.append(next_step(steps[-1].id, at_ms, kind, said, bytes(16), amount=amount))
@@ -23,7 +23,7 @@ def life_of(*happened: tuple[ItemEventKind, int, Detail]) -> list[LifeStep]:
 
 def test_an_item_imported_from_a_history_has_its_remaining_amount_and_past_events() -> None:
     work = Detail(text="Filled up", signed=signed_work(SigningKey(bytes(32)), bytes(32), 3, "x"))
-    steps = life_of(
+    steps = history_of(
         (ItemEventKind.USED, 100, Detail()),
         (ItemEventKind.REPAIRED, 0, work),
         (ItemEventKind.RECEIVED, 400, Detail()),
@@ -38,10 +38,12 @@ def test_an_item_imported_from_a_history_has_its_remaining_amount_and_past_event
     assert "2 owners" in draft.notes.text
 
 
-def test_a_used_up_undescribed_or_invalid_history_is_refused() -> None:
+def test_importing_a_history_fails_if_it_is_invalid_has_no_description_or_the_item_is_used_up() -> (
+    None
+):
     with pytest.raises(UsageError, match="none of this item left"):
-        draft_of(life_of((ItemEventKind.WASTED, 500, Detail())))
+        draft_of(history_of((ItemEventKind.WASTED, 500, Detail())))
     with pytest.raises(UsageError, match="didn't include a description"):
-        draft_of([step.withheld() for step in life_of()])
+        draft_of([step.withheld() for step in history_of()])
     with pytest.raises(UsageError, match="history is invalid"):
-        draft_of(life_of((ItemEventKind.OPENED, 0, Detail()))[1:])
+        draft_of(history_of((ItemEventKind.OPENED, 0, Detail()))[1:])

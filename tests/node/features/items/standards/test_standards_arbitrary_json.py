@@ -98,7 +98,7 @@ def test_an_arbitrary_passport_is_read_or_refused(document: Any) -> None:
 
 
 @given(changed(_SIGNED))
-def test_only_the_unchanged_document_verifies(document: Any) -> None:
+def test_a_signed_document_verifies_only_if_its_content_is_unchanged(document: Any) -> None:
     if verify_proof(document) is not None:
         assert canonical_json(document) == canonical_json(_SIGNED)
 

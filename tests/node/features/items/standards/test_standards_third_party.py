@@ -147,7 +147,7 @@ def test_a_battery_passport_is_refused_without_its_general_product_information()
     assert "180" in found.notes.fields["Battery condition"]
 
 
-def test_a_placeholder_category_is_exported_and_dropped_on_import() -> None:
+def test_a_passport_exports_a_placeholder_for_a_missing_category_and_import_drops_it() -> None:
     written = product_passport(Product(name="Ladder"), bytes(32), Issuer(KEY.public, "Ada"), NOW_MS)
     assert written["credentialSubject"]["productCategory"]
     assert read_passport(written).category is None

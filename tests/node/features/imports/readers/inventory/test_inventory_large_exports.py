@@ -25,7 +25,7 @@ READING = ReadOptions(now_ms=1_798_000_000_000, tz=UTC, currency="EUR")
 FIRST = date(2020, 1, 1)
 
 
-class Had(NamedTuple):
+class ExpectedItem(NamedTuple):
     """The fields of an inventory item that an import must preserve."""
 
     name: str
@@ -40,8 +40,8 @@ class Had(NamedTuple):
     is_open: bool = False
 
 
-def had(at: int, amount: int = 1) -> Had:
-    return Had(
+def expected_item(at: int, amount: int = 1) -> ExpectedItem:
+    return ExpectedItem(
         name=f'Ding {at}, "groß"; №{at % 7}',
         amount=amount,
         unit=Unit.PIECE,
@@ -58,14 +58,14 @@ def day_ms(day: date | None, *, is_end: bool = False) -> int | None:
     return int(at.timestamp() * 1000) + (86_400_000 - 1 if is_end else 0)
 
 
-def seen(thing: ThingDraft) -> Had:
+def seen(thing: ThingDraft) -> ExpectedItem:
     """Return the fields of an imported item, for comparison with the expected ones."""
 
     def day(at_ms: int | None) -> date | None:
         return None if at_ms is None else datetime.fromtimestamp(at_ms / 1000, UTC).date()
 
     product, notes = thing.product, thing.notes
-    return Had(
+    return ExpectedItem(
         name=product.name,
         amount=thing.amount,
         unit=product.unit,
@@ -79,7 +79,7 @@ def seen(thing: ThingDraft) -> Had:
     )
 
 
-def written(path: Path, rows: Sequence[dict[str, Any]]) -> Path:
+def write_csv(path: Path, rows: Sequence[dict[str, Any]]) -> Path:
     with path.open("w", encoding="utf-8", newline="") as file:
         table = csv.DictWriter(file, list(rows[0]))
         table.writeheader()
@@ -87,7 +87,7 @@ def written(path: Path, rows: Sequence[dict[str, Any]]) -> Path:
     return path
 
 
-def check(found: ThingsRead, program: str, expected: Sequence[Had]) -> None:
+def check(found: ThingsRead, program: str, expected: Sequence[ExpectedItem]) -> None:
     assert (found.program, found.unread, found.gone, found.doubts) == (program, (), 0, ())
     assert [seen(thing) for thing in found.things] == list(expected)
     sources = {thing.notes.source for thing in found.things}
@@ -99,7 +99,7 @@ def money(minor: int | None) -> str:
 
 
 def test_a_homebox_export_is_imported_completely(tmp_path: Path) -> None:
-    things = [had(at, 1 + at % 4)._replace(serial=f"SN{at:06}") for at in range(COUNT)]
+    things = [expected_item(at, 1 + at % 4)._replace(serial=f"SN{at:06}") for at in range(COUNT)]
     rows = [
         {
             "HB.purchase_date": thing.bought or "",
@@ -120,7 +120,7 @@ def test_a_homebox_export_is_imported_completely(tmp_path: Path) -> None:
         }
         for at, thing in enumerate(things)
     ]
-    found = read_things([written(tmp_path / "homebox-entities.csv", rows)], READING)
+    found = read_things([write_csv(tmp_path / "homebox-entities.csv", rows)], READING)
     all_paid = [
         thing._replace(paid_minor=thing.paid_minor and thing.paid_minor * thing.amount)
         for thing in things
@@ -131,12 +131,12 @@ def test_a_homebox_export_is_imported_completely(tmp_path: Path) -> None:
     assert notes.fields == {"Colour": "grün", "asset id": "001-234", "url": rows[1234]["HB.url"]}
 
 
-def grocy(tmp_path: Path) -> tuple[dict[str, list[dict[str, Any]]], list[Had]]:
+def grocy(tmp_path: Path) -> tuple[dict[str, list[dict[str, Any]]], list[ExpectedItem]]:
     """Return Grocy's API responses and the items that they describe."""
     units = ((2, "Piece", Unit.PIECE, 1), (9, "Liter", Unit.MILLILITRE, 1000))
     things, stock, products = [], [], []
     for at in range(COUNT):
-        thing, (unit_id, _, unit, size) = had(at), units[at % 2]
+        thing, (unit_id, _, unit, size) = expected_item(at), units[at % 2]
         amount = 1 + at % 30 if unit is Unit.PIECE else (1 + at % 30) / 4
         lasts = None if at % 3 == 0 else FIRST + timedelta(days=2500 + at % 700)
         product = at % 800 // 2 * 2 + at % 2
@@ -169,7 +169,7 @@ def grocy(tmp_path: Path) -> tuple[dict[str, list[dict[str, Any]]], list[Had]]:
             }
         )
         things.append(
-            Had(
+            ExpectedItem(
                 name=f"Käse {product}",
                 amount=round(amount * size),
                 unit=unit,
@@ -201,12 +201,12 @@ def test_grocy_api_responses_are_imported_completely(tmp_path: Path) -> None:
 
 def test_grocy_tables_are_imported_completely(tmp_path: Path) -> None:
     answers, things = grocy(tmp_path)
-    files = [written(tmp_path / f"{entity}.csv", rows) for entity, rows in answers.items()]
+    files = [write_csv(tmp_path / f"{entity}.csv", rows) for entity, rows in answers.items()]
     check(read_things(files, READING), "Grocy", things)
 
 
 def test_a_snipe_it_report_is_imported_completely(tmp_path: Path) -> None:
-    things = [had(at)._replace(serial=f"=SN{at}") for at in range(COUNT)]
+    things = [expected_item(at)._replace(serial=f"=SN{at}") for at in range(COUNT)]
     rows = [
         {
             "ID": at + 1,
@@ -227,13 +227,15 @@ def test_a_snipe_it_report_is_imported_completely(tmp_path: Path) -> None:
         }
         for at, thing in enumerate(things)
     ]
-    found = read_things([written(tmp_path / "custom-assets-report.csv", rows)], READING)
+    found = read_things([write_csv(tmp_path / "custom-assets-report.csv", rows)], READING)
     check(found, "Snipe-IT", things)
     assert found.things[70].notes.fields["RAM"] == "6 GB"
 
 
 def test_a_snipe_it_api_response_is_imported_completely(tmp_path: Path) -> None:
-    things = [had(at)._replace(serial=f"S<{at}", picture=f"{at}.jpg") for at in range(COUNT)]
+    things = [
+        expected_item(at)._replace(serial=f"S<{at}", picture=f"{at}.jpg") for at in range(COUNT)
+    ]
 
     def day(of: date | None) -> dict[str, str] | None:
         return None if of is None else {"date": f"{of}", "formatted": f"{of:%a %b %d, %Y}"}
@@ -262,9 +264,9 @@ def test_a_snipe_it_api_response_is_imported_completely(tmp_path: Path) -> None:
     assert found.things[70].notes.fields == {"asset tag": "A-00070", "RAM": "6 GB"}
 
 
-def inventree() -> list[Had]:
+def inventree() -> list[ExpectedItem]:
     return [
-        had(at, 1 if at % 2 else 10 * (1 + at % 50))._replace(
+        expected_item(at, 1 if at % 2 else 10 * (1 + at % 50))._replace(
             bought=None,
             serial=f"{1000 + at}" if at % 2 else None,
             best_before=FIRST + timedelta(days=3000 + at % 900) if at % 3 else None,
@@ -297,7 +299,7 @@ def test_an_inventree_export_is_imported_completely(tmp_path: Path) -> None:
         }
         for at, thing in enumerate(things)
     ]
-    found = read_things([written(tmp_path / "InvenTree_StockItem.csv", rows)], READING)
+    found = read_things([write_csv(tmp_path / "InvenTree_StockItem.csv", rows)], READING)
     whole = [
         thing._replace(paid_minor=thing.paid_minor and thing.paid_minor * thing.amount)
         for thing in things
