@@ -18,7 +18,7 @@ LOTS = 20
 
 
 @pytest.fixture(autouse=True)
-def _a_piece_is_one_thing(monkeypatch: pytest.MonkeyPatch) -> None:
+def _one_item_per_slice(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(idle_scheduling, "PIECE_S", 0.0)
 
 
@@ -103,7 +103,7 @@ async def test_short_requests_are_answered_while_the_order_book_is_read(lane: St
     assert order == [*["a short answer"] * STEPS, "the book"]
 
 
-async def test_a_time_slice_does_not_block_another_threads_event_loop() -> None:
+async def test_long_work_in_one_event_loop_does_not_block_another_threads_loop() -> None:
     async def other_node() -> list[int]:
         with trio.fail_after(30):
             return await collect_when_idle([1])

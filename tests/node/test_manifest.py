@@ -56,7 +56,7 @@ def test_a_feature_requires_exactly_the_features_that_it_imports(manifest):
 
 
 @each_manifest
-def test_backup_files_are_known_files_of_the_data_directory(manifest):
+def test_every_backup_file_of_a_feature_is_described_in_the_corrupt_file_report(manifest):
     described = (ROOT / "node/features/diagnostics/corrupt_file_report.txt").read_text("utf-8")
     assert set(manifest.backup_files) <= set(re.findall(r"(?m)^([\w.]+):", described))
 

@@ -61,7 +61,9 @@ def test_users_who_are_never_online_together_trade_through_a_community_node(tmp_
             sam(f"sell 'brake fluid' {price} --photo {tmp_path}/bottle.png --yes")
             (lot,) = sam.node.get("/v1/book", own=1)["lots"]
             (stored_photo,) = sam.node.home.pictures_path.rglob("*.large*")
-            original = stored_photo.read_bytes()[32:].decode(errors="replace")  # after the hash
+            original = stored_photo.read_bytes()[32:].decode(
+                errors="replace"
+            )  # the file starts with a hash
             held = hub.node.home.pictures_path
             wait_for("both sizes of the photo", lambda: len(list(held.glob("held-*/*"))) == 2)
 

@@ -40,7 +40,7 @@ SALT = bytes(16)
 
 
 @pytest.fixture(params=["memory", "libp2p"])
-def place(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Maker, Path | None]:
+def environment(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Maker, Path | None]:
     """Return a network and a ledger directory: both in memory, or both real."""
     return (MemoryMaker(), None) if request.param == "memory" else (Libp2pMaker(), tmp_path)
 
@@ -76,9 +76,9 @@ async def confirmed(ann: Household, ben: Household, **listed: Any) -> tuple[byte
 
 @pytest.mark.slow
 async def test_an_offer_reaches_a_neighbours_book_by_gossip_alone(
-    place: tuple[Maker, Path | None],
+    environment: tuple[Maker, Path | None],
 ) -> None:
-    async with street(*place) as here:
+    async with street(*environment) as here:
         ann = await here.open("ann")
         ben = await here.open("ben", network_id=b"another" + bytes(25))
         genesis = ann.participant.chains.reader.record_at(ann.author, 1)
@@ -130,9 +130,9 @@ async def test_a_peer_of_another_network_is_ignored_without_a_penalty(lane: Stre
 
 @pytest.mark.slow
 async def test_a_trade_settles_and_the_remainder_stays_on_offer(
-    place: tuple[Maker, Path | None],
+    environment: tuple[Maker, Path | None],
 ) -> None:
-    async with street(*place) as here:
+    async with street(*environment) as here:
         ann, ben = await here.settle("ann", "ben")
         lot, trade = await confirmed(ann, ben)
         assert (
@@ -306,7 +306,7 @@ async def test_accepting_after_the_response_deadline_is_refused(lane: Street) ->
 
 
 @pytest.mark.slow
-async def test_a_wrong_code_is_refused_and_changes_nothing(lane: Street) -> None:
+async def test_a_wrong_pickup_code_is_refused_and_changes_nothing(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
     _, trade = await confirmed(ann, ben)
     before = ann.participant.chains.heads[ann.author]
@@ -323,7 +323,9 @@ async def test_a_wrong_code_is_refused_and_changes_nothing(lane: Street) -> None
 
 
 @pytest.mark.slow
-async def test_a_step_out_of_turn_says_whose_turn_it_is(lane: Street) -> None:
+async def test_a_trade_step_out_of_turn_is_refused_with_the_name_of_the_party_who_must_act(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     _, trade = await proposed(ann, ben)
     listers = "(?i)^ann hasn't accepted or declined the request for “"
@@ -359,7 +361,7 @@ async def test_a_refusal_gives_deadlines_in_local_time(
 # --- cheating and races ----------------------------------------------------------------
 
 
-async def say_propose(
+async def propose_unchecked(
     ben: Household, lot: bytes, amount: int, total_minor: int, *, salt: bytes = SALT
 ) -> bytes:
     """Have Ben's node propose arbitrary terms, bypassing its own checks."""
@@ -371,7 +373,9 @@ async def say_propose(
     return record.entry.id
 
 
-async def test_a_proposal_with_false_terms_is_refused(lane: Street) -> None:
+async def test_a_proposal_whose_terms_do_not_match_the_listing_cannot_be_accepted(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
@@ -379,7 +383,7 @@ async def test_a_proposal_with_false_terms_is_refused(lane: Street) -> None:
         (1, SALT, "don't match the listing"),
         (200, b"x" * 16, "or are invalid"),
     ):
-        trade = await say_propose(ben, lot, 473, total_minor, salt=salt)
+        trade = await propose_unchecked(ben, lot, 473, total_minor, salt=salt)
         await ann.sees(trade, TradeState.PROPOSED)
         with pytest.raises(RefusedError, match=words):
             await ann.participant.trading.trade_service.accept(trade)
@@ -444,7 +448,7 @@ async def test_more_than_the_remaining_amount_is_refused_on_both_sides(lane: Str
     await eventually(lambda: ben.has_lot(lot))
     with pytest.raises(RefusedError, match="Only 946 ml left, but the request is for 947 ml"):
         await ben.participant.trading.trade_service.propose(lot, 947)
-    trade = await say_propose(ben, lot, 947, 401)
+    trade = await propose_unchecked(ben, lot, 947, 401)
     await ann.sees(trade, TradeState.PROPOSED)
     with pytest.raises(RefusedError, match="Only 946 ml left, but the request is for 947 ml"):
         await ann.participant.trading.trade_service.accept(trade)
@@ -670,9 +674,9 @@ def forked() -> tuple[Author, Author]:
 
 
 async def test_two_nodes_with_different_fork_branches_both_freeze_the_chain_and_hide_its_offers(
-    place: tuple[Maker, Path | None],
+    environment: tuple[Maker, Path | None],
 ) -> None:
-    async with street(*place) as here:
+    async with street(*environment) as here:
         ann, ben = await here.open("ann"), await here.open("ben")
         branches = forked()
         for household, branch in zip((ann, ben), branches, strict=True):
@@ -691,7 +695,7 @@ async def test_two_nodes_with_different_fork_branches_both_freeze_the_chain_and_
             await ann.participant.trading.trade_service.propose(branches[0].records[1].entry.id, 1)
 
 
-async def test_a_fork_received_by_gossip_is_proven_too(lane: Street) -> None:
+async def test_a_fork_received_by_gossip_freezes_the_authors_chain(lane: Street) -> None:
     ann = await lane.open("ann")
     one, other = forked()
     await ann.participant.chains.admit(one.records, SignatureCheck.EACH)

@@ -73,7 +73,7 @@ def test_the_preview_and_the_forms_say_who_can_see_the_trade(nodes: list[LocalNo
     assert f"{NOTICE} Accept" in browser.read(f"/messages/{thread['id']}")
 
 
-def test_a_bystander_sees_only_the_sellers_steps_in_the_audit(
+def test_a_third_party_sees_the_sellers_steps_of_a_private_purchase_but_not_the_buyers(
     nodes: list[LocalNode], capsys: pytest.CaptureFixture[str]
 ) -> None:
     seller, buyer, bystander = nodes

@@ -45,7 +45,7 @@ def clone(tmp_path: Path) -> Path:
     return folder
 
 
-def said_by(folder: Path) -> str:
+def reported_version(folder: Path) -> str:
     code = "import version; print(version.VERSION, end='')"
     asked = [sys.executable, "-c", code]
     return subprocess.check_output(asked, cwd=folder / "node", text=True)
@@ -71,12 +71,16 @@ def test_a_shallow_clone_and_an_archive_report_the_same_version(
     git(tmp_path, "clone", "--depth=1", "--no-tags", clone.as_uri(), "shallow")
     git(clone, "archive", "-o", str(tmp_path / "all.zip"), "HEAD")
     shutil.unpack_archive(tmp_path / "all.zip", tmp_path / "unpacked")
-    assert said_by(tmp_path / "shallow") == said_by(tmp_path / "unpacked") == of_checkout(clone)
+    assert (
+        reported_version(tmp_path / "shallow")
+        == reported_version(tmp_path / "unpacked")
+        == of_checkout(clone)
+    )
 
 
 def test_a_copy_without_git_reports_the_installed_version_even_inside_a_clone(clone: Path) -> None:
     shutil.copytree(clone / "node", clone / "copy/node")
-    assert said_by(clone / "copy") == metadata.version("passby")
+    assert reported_version(clone / "copy") == metadata.version("passby")
     (clone / "copy/.git").mkdir()
     assert of_checkout(clone / "copy") is None
 
@@ -95,6 +99,6 @@ def test_an_unpacked_sdist_has_the_version_in_its_pkg_info(
     shutil.copytree(clone / "node", sdist / package)
     built = "0.1.0+20270102030405.gabcdef0"
     (sdist / "PKG-INFO").write_text(f"Metadata-Version: 2.4\nName: passby\nVersion: {built}\n")
-    assert said_by((sdist / package).parent) == built
+    assert reported_version((sdist / package).parent) == built
     (sdist / "PKG-INFO").write_text("Metadata-Version: 2.4\nName: other\nVersion: 7.0\n")
-    assert said_by((sdist / package).parent) == metadata.version("passby")
+    assert reported_version((sdist / package).parent) == metadata.version("passby")

@@ -21,16 +21,18 @@ def sections(text: str, level: int) -> Iterator[tuple[str, str]]:
     yield from re.findall(pattern, text, re.MULTILINE | re.DOTALL)
 
 
-def spans(text: str) -> list[str]:
+def code_spans(text: str) -> list[str]:
     """Return the contents of the code spans in a text."""
     return re.findall(r"`([^`]+)`", text)
 
 
 EVENTS: Final = {
     kind: {
-        name for names in re.findall(r"(?m)^- ((?:`\w+`(?:, )?)+)", text) for name in spans(names)
+        name
+        for names in re.findall(r"(?m)^- ((?:`\w+`(?:, )?)+)", text)
+        for name in code_spans(names)
     }
     for title, text in sections(read_page("events.md"), 3)
-    for kind in spans(title)
+    for kind in code_spans(title)
 }
 """The names of the documented fields of each kind of event."""

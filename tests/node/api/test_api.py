@@ -137,7 +137,7 @@ def raw_bytes(
                 return status, answer
 
 
-def is_refused(answer: tuple[int, Any], *, status: int = 400, words: str = "") -> None:
+def assert_refused(answer: tuple[int, Any], *, status: int = 400, words: str = "") -> None:
     """Assert that a response is a short, clear error."""
     assert answer[0] == status, answer
     error = answer[1]["error"]
@@ -209,7 +209,9 @@ def test_a_node_reports_its_health_and_can_become_a_community_node(
     ben.post("/v1/mailbox/use", {"at": ""})
 
 
-def test_an_offer_is_reported_taken_down_and_shown_again(ann: LocalNode, ben: LocalNode) -> None:
+def test_reporting_an_offer_is_public_and_taking_it_down_is_local_and_reversible(
+    ann: LocalNode, ben: LocalNode
+) -> None:
     lot = post_lot(ben, name="Old ladder")
     wait_for("the lot", lambda: [one for one in _book(ann) if one["id"] == lot])
     said = {"lot": lot, "why": "unsafe", "text": "A rung is broken"}
@@ -234,7 +236,7 @@ def test_an_offer_is_reported_taken_down_and_shown_again(ann: LocalNode, ben: Lo
     assert ann.post("/v1/flags", {"lot": lot, "why": "nothing"})["offers"][0]["flags"] == []
 
 
-def test_an_items_history_is_visible_to_viewers_of_its_offer(
+def test_a_peer_sees_an_offered_items_history_but_not_the_owners_private_notes(
     ann: LocalNode, ben: LocalNode
 ) -> None:
     fluid = {"name": "Brake fluid DOT 4", "unit": "MLT", "batch": "L7"}
@@ -291,7 +293,7 @@ def test_an_item_exported_as_a_document_can_be_imported_on_another_node(
     assert ann.get("/v1/code", text=link)["things"] == [thing["id"]]
     assert ben.get("/v1/code", text=link)["things"] == []
     assert ben.get("/v1/code", text=link)["facts"] is None
-    is_refused(raw(ben, "POST", "/v1/code", b"no photo"), words="photo cannot be read")
+    assert_refused(raw(ben, "POST", "/v1/code", b"no photo"), words="photo cannot be read")
 
     history = ann.get(f"{path}/document")["document"]
     came = ben.post("/v1/things/documents", {"document": history})
@@ -381,11 +383,11 @@ def test_a_homebox_inventory_import_can_be_previewed_applied_and_undone(ann: Loc
     assert len(ann.get("/v1/things")["things"]) == before + 2
     assert raw(ann, "POST", "/v1/things/import/undo?dry_run=1")[1]["erased"] == 2
     assert raw(ann, "POST", "/v1/things/import/undo")[1] == {"erased": 2, "kept": []}
-    is_refused(raw(ann, "POST", "/v1/things/import/undo"), status=409, words="no more imports")
-    is_refused(raw(ann, "POST", f"{path}&dates=year", export), words="day or month")
+    assert_refused(raw(ann, "POST", "/v1/things/import/undo"), status=409, words="no more imports")
+    assert_refused(raw(ann, "POST", f"{path}&dates=year", export), words="day or month")
 
 
-def test_settings_session_recovery_phrase_and_backup_routes_respond_as_expected(
+def test_the_settings_session_phrase_and_backup_routes_return_results_and_clear_errors(
     ann: LocalNode,
 ) -> None:
     settings = {one["key"]: one["value"] for one in ann.get("/v1/settings")["settings"]}
@@ -447,7 +449,7 @@ def test_a_request_retried_with_the_same_idempotency_key_runs_only_once(ann: Loc
     names = [one["name"] for one in ann.get("/v1/book", own=1)["lots"]]
     assert names.count("Only once") == 1
     other = (("Idempotency-Key", "b" * 65),)
-    is_refused(raw(ann, "POST", "/v1/lots", body, headers=other), words="64 characters")
+    assert_refused(raw(ann, "POST", "/v1/lots", body, headers=other), words="64 characters")
 
 
 def test_an_idempotent_retry_does_not_return_a_deleted_recovery_phrase(ann: LocalNode) -> None:
@@ -458,7 +460,7 @@ def test_an_idempotent_retry_does_not_return_a_deleted_recovery_phrase(ann: Loca
     assert len(raw(ann, "POST", "/v1/words", b"{}", headers=key)[1]["words"]) == 24
     kept.unlink()
     after = raw(ann, "POST", "/v1/words", b"{}", headers=key)
-    is_refused(after, status=409, words="no longer stored here")
+    assert_refused(after, status=409, words="no longer stored here")
 
 
 def test_a_full_export_omits_the_secret_ntfy_topic(ann: LocalNode) -> None:
@@ -476,9 +478,10 @@ def test_database_files_are_readable_only_by_their_owner(ann: LocalNode) -> None
     assert set(modes.values()) == {0o600}, modes
 
 
-def test_an_idempotency_key_is_not_recorded_in_the_ledger_for_a_repeatable_import(
+def test_idempotency_keys_are_recorded_for_plain_listings_but_not_for_keyed_imports(
     ann: LocalNode,
 ) -> None:
+    """An import that has row keys is safe to repeat without an idempotency key."""
     plain = {"lots": [lot(name="Bolts")]}
     rows = {"source": "bolts.csv", "keys": ["bolts"], "lots": [lot(name="Bolts, long")]}
     for key, body in (("c" * 32, plain), ("d" * 32, rows)):
@@ -588,7 +591,7 @@ def test_the_order_book_can_be_filtered_by_text_category_gtin_and_owner(ann: Loc
     assert len(found(limit=1)) == 1
 
 
-def test_events_report_a_new_listing_and_excess_subscribers_are_refused(ann: LocalNode) -> None:
+def test_the_event_stream_limits_its_subscribers_and_reports_a_new_listing(ann: LocalNode) -> None:
     links = []
     try:
         for _ in range(EVENT_READERS_MAX + 2):
@@ -686,7 +689,7 @@ def test_text_is_unicode_normalised_and_a_lone_surrogate_is_refused(ann: LocalNo
     names = [each["name"] for each in ann.get("/v1/book", text="Caf\u00e9")["lots"]]
     assert names == ["Caf\u00e9"]
     for body in (rb'{"lots":[{"name":"\ud800"}]}', b'{"lots":[{"name":"\xed\xa0\x80"}]}'):
-        is_refused(raw(ann, "POST", "/v1/lots", body), words="Could not parse the request")
+        assert_refused(raw(ann, "POST", "/v1/lots", body), words="Could not parse the request")
 
 
 BAD_BODIES: dict[str, bytes] = {
@@ -718,11 +721,11 @@ def test_a_malformed_json_body_is_refused_by_the_listing_join_and_trade_routes(
     ann: LocalNode, body: bytes
 ) -> None:
     for target in POSTS:
-        is_refused(raw(ann, "POST", target, body), words="Could not parse the request")
+        assert_refused(raw(ann, "POST", target, body), words="Could not parse the request")
 
 
 def test_a_request_too_large_is_refused(ann: LocalNode) -> None:
-    is_refused(raw(ann, "POST", "/v1/lots", b" " * (API_BODY_MAX + 1)), words="can be at most")
+    assert_refused(raw(ann, "POST", "/v1/lots", b" " * (API_BODY_MAX + 1)), words="can be at most")
     with pytest.raises(LocalError, match=f"At most {API_LOTS_MAX} listings"):
         ann.post("/v1/lots", {"lots": [{}] * (API_LOTS_MAX + 1)})
 
@@ -753,7 +756,7 @@ BAD_TARGETS = (
 def test_an_unknown_route_or_resource_returns_an_error_status(
     ann: LocalNode, method: str, target: str, status: int
 ) -> None:
-    is_refused(raw(ann, method, target, b"{}" if method == "POST" else b""), status=status)
+    assert_refused(raw(ann, method, target, b"{}" if method == "POST" else b""), status=status)
 
 
 @pytest.mark.parametrize("name", ["x", "ab", "0" * 64, "%00"])
@@ -840,7 +843,7 @@ def test_trade_steps_out_of_turn_or_with_invalid_arguments_are_refused(
 ) -> None:
     offer = post_lot(ann)
     wait_for("the lot", lambda: ben.get("/v1/book", text="Brake", limit=1000)["lots"])
-    trade = wait_for("the propose", lambda: _proposed(ben, offer))
+    trade = wait_for("the propose", lambda: _try_propose(ben, offer))
     path = f"/v1/trades/{trade['id']}"
     before = ben.get("/v1/status")["head"]
     steps: list[tuple[str, dict[str, Any]]] = [
@@ -861,7 +864,7 @@ def test_trade_steps_out_of_turn_or_with_invalid_arguments_are_refused(
         with pytest.raises(LocalError) as caught:
             ann.post(f"{path}/handover", {"code": code})
         assert len(caught.value.message) < 200
-    ann.post(f"{path}/handover", {"code": ben_code(ben, path), "amount": 946})
+    ann.post(f"{path}/handover", {"code": wait_for_pickup_code(ben, path), "amount": 946})
     wait_for("the handover", lambda: _state(ben, path) == "IN_CUSTODY")
     for amount, why in (
         (-1, "0 or more"),
@@ -874,13 +877,13 @@ def test_trade_steps_out_of_turn_or_with_invalid_arguments_are_refused(
         ann.post(f"{path}/paid", {"amount_minor": -1})
 
 
-def ben_code(ben: LocalNode, path: str) -> str:
+def wait_for_pickup_code(ben: LocalNode, path: str) -> str:
     wait_for("ben's view", lambda: _state(ben, path) == "CONFIRMED")
     code: str = ben.get(path)["code"]
     return code
 
 
-def _proposed(ben: LocalNode, offer: str) -> Any:
+def _try_propose(ben: LocalNode, offer: str) -> Any:
     try:
         return ben.post("/v1/trades", {"lot": offer})
     except LocalError:

@@ -39,6 +39,7 @@ async def test_holiday_mode_pauses_1200_offers_and_preserves_their_minimum_price
 async def test_listing_names_are_reclassified_only_if_the_lexicon_or_saved_index_changed(
     home, monkeypatch
 ):
+    """Names are classified for similarity search, and the result is cached across restarts."""
     classified, classify = [], SimilarNames._features_of
     monkeypatch.setattr(
         SimilarNames,

@@ -33,22 +33,22 @@ DAY_MS: Final = 24 * 3600 * 1000
 NOT_TOLD = {"taken", "warning", "backup", "neighbour-search", "delivery"}
 """Event kinds that the API calls in this module need not trigger."""
 NOT_ASKED: Final = {
-    "POST /v1/discovery/search",  # needs DHT servers: `tests/routers/test_provider_records.py`
-    "GET /v1/backup",  # `tests/node/api/test_api.py` requests a backup
+    "POST /v1/discovery/search",  # needs DHT servers; see `tests/routers/test_provider_records.py`
+    "GET /v1/backup",  # tested in `tests/node/api/test_api.py`
     "GET /v1/events",
-    "GET /v1/pictures/{id}",  # `tests/node/web` shows photos
+    "GET /v1/pictures/{id}",  # tested in `tests/node/web`
     "POST /v1/pictures",
     "GET /v1/chat-photos/{id}",  # `tests/node/web/pages/test_chat_photos.py`
     "POST /v1/chat-photos",
-    "GET /v1/photo-model",  # `tests/node/features/photo_recognition` has a model
+    "GET /v1/photo-model",  # needs a model; see `tests/node/features/photo_recognition`
     "POST /v1/photo-model",
-    "POST /v1/road-map/check",  # `tests/node/features/road_map` has an extract
+    "POST /v1/road-map/check",  # needs map data; see `tests/node/features/road_map`
     "POST /v1/road-map/import",
     "GET /v1/pictures/{id}/names",
     "GET /v1/pictures/{id}/mine",
-    "GET /v1/phones",  # `tests/node/web` sends a push notification
+    "GET /v1/phones",  # tested in `tests/node/web`, with push notifications
     "POST /v1/passes/{id}/tell",
-    "POST /v1/lots/{id}/share",  # `tests/node/web` shares an offer
+    "POST /v1/lots/{id}/share",  # tested in `tests/node/web`
     "GET /v1/invitation",  # `tests/node/features/invitations/test_invitations.py`
     "GET /v1/invitation/{id}",
     "POST /v1/invitation/street",
@@ -171,26 +171,26 @@ def running_pair(tmp_path: Path) -> Iterator[tuple[Caller, Caller]]:
 
 def call_every_route(anna: Caller, bo: Caller) -> None:
     """Call all routes except `NOT_ASKED` and the shutdown. The API fuzzer also starts with this."""
-    of_node(bo)
-    of_own_pages(bo)
-    of_people(bo)
-    lot, request = of_the_market(anna, bo)
-    of_messages(anna, bo, lot)
-    of_a_trade(anna, bo, lot, request)
-    of_words(anna, lot)
-    of_an_import(anna)
-    of_changes(anna, bo)
-    of_a_no(anna, bo)
-    of_a_late_loan(anna, bo)
-    of_money(anna, bo)
-    of_the_home(anna, bo)
+    call_node_routes(bo)
+    call_web_ui_routes(bo)
+    call_people_routes(bo)
+    lot, request = call_market_routes(anna, bo)
+    call_message_routes(anna, bo, lot)
+    call_trade_routes(anna, bo, lot, request)
+    call_parsing_routes(anna, lot)
+    check_import_undo(anna)
+    check_edit_and_cancel(anna, bo)
+    check_declined_request(anna, bo)
+    check_overdue_loan(anna, bo)
+    check_payment_totals(anna, bo)
+    call_private_data_routes(anna, bo)
     keep_things(anna, bo, wait_for)
     show_documents(anna, bo)
     make_and_recall(anna, bo, wait_for)
     measure(anna, anna.node.home.path.parent, wait_for)
     serve_and_flag(anna, bo, wait_for)
     learn_from_all(anna, bo)
-    of_the_ledger(anna, bo)
+    call_ledger_routes(anna, bo)
 
 
 def test_responses_and_events_match_the_schema(tmp_path: Path) -> None:
@@ -207,7 +207,7 @@ def test_responses_and_events_match_the_schema(tmp_path: Path) -> None:
     assert not seen.mismatches, "\n".join(sorted(seen.mismatches))
 
 
-def of_node(bo: Caller) -> None:
+def call_node_routes(bo: Caller) -> None:
     for path in ("/healthz", "/v1/id", "/v1/status", "/v1/doctor", "/v1/words", "/v1/openapi.json"):
         bo(f"GET {path}")
     bo("GET /v1/road-map")
@@ -216,7 +216,7 @@ def of_node(bo: Caller) -> None:
     bo("POST /v1/clock/accept")
 
 
-def of_own_pages(bo: Caller) -> None:
+def call_web_ui_routes(bo: Caller) -> None:
     """Change a setting, sign a browser in, and revoke its session."""
     assert bo("POST /v1/settings", key="place", value="the blue door")["value"] == "the blue door"
     assert {"key", "value", "meaning"} == bo("GET /v1/settings")["settings"][0].keys()
@@ -229,7 +229,7 @@ def of_own_pages(bo: Caller) -> None:
     assert bo("POST /v1/reminders/{id}/drop", later["id"]) == later
 
 
-def of_people(bo: Caller) -> None:
+def call_people_routes(bo: Caller) -> None:
     bo("POST /v1/vouches", author="Anna")
     bo("POST /v1/followed", author="Anna")
     bo("POST /v1/blocked", who="198.51.100.0/24")
@@ -248,7 +248,7 @@ def of_people(bo: Caller) -> None:
     bo("POST /v1/bans/lift", whom="192.0.2.0/24")
 
 
-def of_the_market(anna: Caller, bo: Caller) -> tuple[str, str]:
+def call_market_routes(anna: Caller, bo: Caller) -> tuple[str, str]:
     """Call the listing routes. Return the ids of Anna's offer and Bo's matching request."""
     oil = OFFER | {"name": "Oil", "lowest": OFFER["price"] | {"minor": 300}}
     rows = {"source": "oil.csv", "keys": ["oil"]}
@@ -277,7 +277,7 @@ def of_the_market(anna: Caller, bo: Caller) -> tuple[str, str]:
     return lot, asked["id"]
 
 
-def of_messages(anna: Caller, bo: Caller, lot: str) -> None:
+def call_message_routes(anna: Caller, bo: Caller, lot: str) -> None:
     anna("POST /v1/mailbox/serve", author="Bo")
     bo("POST /v1/mailbox/use", at=bo("GET /v1/peers")["peers"][0]["peer_id"])
     bo("GET /v1/mailbox")
@@ -312,7 +312,7 @@ def of_messages(anna: Caller, bo: Caller, lot: str) -> None:
     anna("POST /v1/price-offers/{id}/accept", offered(anna, 3))
 
 
-def of_a_trade(anna: Caller, bo: Caller, lot: str, request: str) -> None:
+def call_trade_routes(anna: Caller, bo: Caller, lot: str, request: str) -> None:
     trade = bo("POST /v1/trades", lot=lot, request=request, text="Most of it?")["id"]
 
     def step(who: Caller, name: str, state: str, **body: Any) -> None:
@@ -348,7 +348,7 @@ def of_a_trade(anna: Caller, bo: Caller, lot: str, request: str) -> None:
     assert anna("POST /v1/reviews/{trade}/reply", trade, text="Thank you")["reply"]
 
 
-def of_words(anna: Caller, lot: str) -> None:
+def call_parsing_routes(anna: Caller, lot: str) -> None:
     """Check the routes that parse free text and suggest prices, including ambiguous input."""
     said = anna("POST /v1/read", words="sell three jars of jam for 2 euro each", commands=["buy"])
     assert (said["do"], said["lot"]["amount"], said["line"][0]) == ("sell", 3, "offer")
@@ -375,14 +375,14 @@ def of_words(anna: Caller, lot: str) -> None:
     assert len(anna("POST /v1/lots/{id}/understand", lot, words="4")["readings"]) == 2
 
 
-def of_an_import(anna: Caller) -> None:
+def check_import_undo(anna: Caller) -> None:
     """Undo an import, and assert that the response reports the amount already sold."""
     assert anna("POST /v1/imports/names", names=["eggs", "milk"]) == {"names": 2}
     undone = anna("POST /v1/imports/undo")
     assert (undone["closed"], [one["sold"] for one in undone["kept"]]) == (1, [400])
 
 
-def of_changes(anna: Caller, bo: Caller) -> None:
+def check_edit_and_cancel(anna: Caller, bo: Caller) -> None:
     """Edit an offer, reschedule its handover, and cancel the trade."""
     paint = {key: value for key, value in OFFER.items() if key != "category"}
     lot = anna("POST /v1/lots", lots=[paint | {"name": "Paint", "swap": []}])["results"][0]["id"]
@@ -416,7 +416,7 @@ def of_changes(anna: Caller, bo: Caller) -> None:
     wait_for("the mark", lambda: bo("GET /v1/reputation", query="?author=Anna")["called_off"])
 
 
-def of_a_no(anna: Caller, bo: Caller) -> None:
+def check_declined_request(anna: Caller, bo: Caller) -> None:
     """Have the seller decline a request, and assert that the buyer is notified."""
     lot = anna("POST /v1/lots", lots=[OFFER | {"name": "Last can"}])["results"][0]["id"]
     wait_for("the lot", lambda: [x for x in bo("GET /v1/book")["lots"] if x["id"] == lot])
@@ -428,7 +428,7 @@ def of_a_no(anna: Caller, bo: Caller) -> None:
     assert said in bo("GET /v1/status")["notes"]
 
 
-def of_a_late_loan(anna: Caller, bo: Caller) -> None:
+def check_overdue_loan(anna: Caller, bo: Caller) -> None:
     """Lend an item for one second, and assert that the API reports the loan as overdue."""
     drill = OFFER | {"name": "Drill", "unit": "H87", "amount": 1, "swap": [], "lent_s": 1}
     lot = anna("POST /v1/lots", lots=[drill])["results"][0]["id"]
@@ -445,14 +445,14 @@ def of_a_late_loan(anna: Caller, bo: Caller) -> None:
     wait_for("its count", lambda: anna("GET /v1/reputation", query="?author=Bo")["marks"])
 
 
-def of_money(anna: Caller, bo: Caller) -> None:
+def check_payment_totals(anna: Caller, bo: Caller) -> None:
     """Check that buyer and seller report the same payment totals and outstanding debts."""
     bought, sold = (who("GET /v1/totals")["sums"] for who in (bo, anna))
     assert bought["spent"] == sold["earned"] != []
     assert bo("GET /v1/owed")["by_you"] == anna("GET /v1/owed")["to_you"]
 
 
-def of_the_home(anna: Caller, bo: Caller) -> None:
+def call_private_data_routes(anna: Caller, bo: Caller) -> None:
     """Call the API for saved searches, rides, travel routes, positions and named locations."""
     wish = {key: OFFER[key] for key in ("name", "category", "unit", "price")}
     wish |= {"side": "request", "amount": 100}
@@ -500,7 +500,7 @@ def of_the_home(anna: Caller, bo: Caller) -> None:
     bo("GET /v1/commutes")
 
 
-def of_the_ledger(anna: Caller, bo: Caller) -> None:
+def call_ledger_routes(anna: Caller, bo: Caller) -> None:
     root, device = (SigningKey(name.ljust(32, b".")) for name in (b"root", b"device"))
     statement = Certificate.issue(root, device.public, time.time_ns() // 1_000_000)
     told = bo("POST /v1/statements", statement=statement.raw.hex())

@@ -44,7 +44,7 @@ def send(
     return response
 
 
-def listed(node: LocalNode, name: str) -> int:
+def count_listings(node: LocalNode, name: str) -> int:
     return [lot["name"] for lot in node.get("/v1/book", own=1)["lots"]].count(name)
 
 
@@ -74,7 +74,7 @@ def test_reusing_an_idempotency_key_for_another_request_fails_even_after_a_resta
     assert statuses() == [422, 422, 422, 202]
     retry = send(node, "POST", "/v1/lots", "k1", json=other, headers={"Passby-Retry": "1"})
     assert retry.status_code == 202
-    assert (listed(node, "First"), listed(node, "Second")) == (1, 0)
+    assert (count_listings(node, "First"), count_listings(node, "Second")) == (1, 0)
 
 
 def test_reusing_an_idempotency_key_fails_if_the_upload_differs_in_its_last_byte(
@@ -88,9 +88,10 @@ def test_reusing_an_idempotency_key_fails_if_the_upload_differs_in_its_last_byte
     assert statuses[0] == statuses[1] != statuses[2] == 422
 
 
-def test_a_command_repeated_after_a_lost_response_runs_once_despite_a_new_timestamp(
+def test_a_reminder_retried_after_a_lost_response_is_created_once(
     node: LocalNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """The same "in 1 hour" command resolves to a later timestamp when it is run again."""
     client = Client(node.home, "passby up", typed=["remind", "in 1 hour", "Bins"])
     at_ms = time.time_ns() // 1_000_000 + HOUR_MS
     exchange = client._exchange

@@ -20,7 +20,7 @@ NOW_MS = 1_800_000_000_000
 CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
 
 
-class Said:
+class FakeDaemon:
     """A fake daemon on a Unix socket that sends preset response bytes, in chunks of any size."""
 
     def __init__(self, folder: Path) -> None:
@@ -30,7 +30,7 @@ class Said:
         self.listener.bind(str(self.home.socket_path))
         self.listener.listen()
 
-    def ask(
+    def respond_with(
         self, answer: bytes, use: Callable[[Client], object], *, piece: int = 1 << 16
     ) -> object:
         def serve() -> None:
@@ -55,8 +55,8 @@ class Said:
 
 
 @pytest.fixture
-def said(tmp_path: Path) -> Iterator[Said]:
-    one = Said(tmp_path)
+def fake_daemon(tmp_path: Path) -> Iterator[FakeDaemon]:
+    one = FakeDaemon(tmp_path)
     yield one
     one.close()
 
@@ -76,16 +76,20 @@ def get(client: Client) -> object:
         OK + b"\r\n" + b'{"a": "\xc3\xa9"}',
     ],
 )
-def test_a_response_is_read_however_it_is_framed(said: Said, answer: bytes, piece: int) -> None:
-    assert said.ask(answer, get, piece=piece) == {"a": "é"}
-    assert said.asked.startswith(b"GET /x?a=b+c&n=1 HTTP/1.1\r\n")
+def test_a_response_is_parsed_with_every_kind_of_http_body_framing(
+    fake_daemon: FakeDaemon, answer: bytes, piece: int
+) -> None:
+    assert fake_daemon.respond_with(answer, get, piece=piece) == {"a": "é"}
+    assert fake_daemon.asked.startswith(b"GET /x?a=b+c&n=1 HTTP/1.1\r\n")
 
 
-def test_an_error_response_is_raised_with_its_message_hint_and_exit_code(said: Said) -> None:
+def test_an_error_response_is_raised_with_its_message_hint_and_exit_code(
+    fake_daemon: FakeDaemon,
+) -> None:
     body = b'{"error": {"message": "No.", "hint": "Ask again.", "exit_code": 4}}'
     answer = b"HTTP/1.1 409 \r\nContent-Length: %d\r\n\r\n" % len(body) + body
     with pytest.raises(LocalError, match="No") as caught:
-        said.ask(answer, get)
+        fake_daemon.respond_with(answer, get)
     assert caught.value.hint == "Ask again."
     assert caught.value.exit_code == RefusedError.exit_code
 
@@ -107,31 +111,35 @@ def test_an_error_response_is_raised_with_its_message_hint_and_exit_code(said: S
     ],
 )
 def test_a_truncated_or_malformed_response_is_reported_as_cut_off(
-    said: Said, answer: bytes
+    fake_daemon: FakeDaemon, answer: bytes
 ) -> None:
     with pytest.raises(BrokenOffError, match="was cut off"):
-        said.ask(answer, get)
+        fake_daemon.respond_with(answer, get)
 
 
-def test_a_response_that_is_not_json_raises_a_clear_error(said: Said) -> None:
+def test_a_response_that_is_not_json_raises_a_clear_error(fake_daemon: FakeDaemon) -> None:
     with pytest.raises(BrokenOffError, match="not valid JSON"):
-        said.ask(OK + b"\r\n<html>", get)
+        fake_daemon.respond_with(OK + b"\r\n<html>", get)
 
 
-def test_a_plain_text_404_response_raises_an_error_with_the_status_code(said: Said) -> None:
+def test_a_plain_text_404_response_raises_an_error_with_the_status_code(
+    fake_daemon: FakeDaemon,
+) -> None:
     with pytest.raises(LocalError, match="HTTP 404"):
-        said.ask(b"HTTP/1.1 404 \r\nContent-Length: 9\r\n\r\nNot Found", get)
+        fake_daemon.respond_with(b"HTTP/1.1 404 \r\nContent-Length: 9\r\n\r\nNot Found", get)
 
 
-def test_streamed_lines_are_reassembled_across_chunks(said: Said) -> None:
+def test_streamed_lines_are_reassembled_across_chunks(fake_daemon: FakeDaemon) -> None:
     answer = CHUNKED + b"7\r\none\ntwo\r\n7\r\n\nthree\n\r\n0\r\n\r\n"
-    found = said.ask(answer, lambda client: list(client.lines("/x")), piece=3)
+    found = fake_daemon.respond_with(answer, lambda client: list(client.lines("/x")), piece=3)
     assert found == ["one", "two", "three"]
 
 
-def test_a_truncated_stream_raises_an_error(said: Said) -> None:
+def test_a_truncated_stream_raises_an_error(fake_daemon: FakeDaemon) -> None:
     with pytest.raises(BrokenOffError):
-        said.ask(CHUNKED + b"4\r\none\n\r\n", lambda client: list(client.lines("/x")))
+        fake_daemon.respond_with(
+            CHUNKED + b"4\r\none\n\r\n", lambda client: list(client.lines("/x"))
+        )
 
 
 def test_a_silent_daemon_causes_a_timeout(tmp_path: Path) -> None:
@@ -145,32 +153,34 @@ def test_a_silent_daemon_causes_a_timeout(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("broken", [b"", OK, OK + b"content-length: 10\r\n\r\nfour"])
 def test_a_post_whose_response_is_cut_off_is_retried_with_the_same_idempotency_key(
-    said: Said, broken: bytes
+    fake_daemon: FakeDaemon, broken: bytes
 ) -> None:
     asked: list[bytes] = []
 
     def serve() -> None:
         for answer in (broken, OK + b"\r\n{}"):
-            link, _ = said.listener.accept()
+            link, _ = fake_daemon.listener.accept()
             with link:
                 asked.append(link.recv(1 << 16))
                 link.sendall(answer)
 
     thread = threading.Thread(target=serve)
     thread.start()
-    assert Client(said.home, "passby up").call("POST", "/x", body={"a": 1}) == {}
+    assert Client(fake_daemon.home, "passby up").call("POST", "/x", body={"a": 1}) == {}
     thread.join()
     assert asked[0] == asked[1]
     assert b"\r\nIdempotency-Key: " in asked[0]
 
 
-def test_a_command_repeated_after_a_lost_response_reuses_its_idempotency_key(said: Said) -> None:
+def test_a_command_repeated_after_a_lost_response_reuses_its_idempotency_key(
+    fake_daemon: FakeDaemon,
+) -> None:
     keys: list[bytes] = []
 
     def ask(*answers: bytes, body: object, typed: str = "") -> None:
         def serve() -> None:
             for answer in answers:
-                link, _ = said.listener.accept()
+                link, _ = fake_daemon.listener.accept()
                 with link:
                     keys.append(link.recv(1 << 16).split(b"Idempotency-Key: ")[1][:32])
                     link.sendall(answer)
@@ -178,7 +188,9 @@ def test_a_command_repeated_after_a_lost_response_reuses_its_idempotency_key(sai
         thread = threading.Thread(target=serve)
         thread.start()
         try:
-            Client(said.home, "passby up", typed.split()).call("POST", "/x", body={"a": body})
+            Client(fake_daemon.home, "passby up", typed.split()).call(
+                "POST", "/x", body={"a": body}
+            )
         except BrokenOffError:
             assert answers[-1] == b""
         finally:
@@ -203,7 +215,7 @@ def test_a_command_repeated_after_a_lost_response_reuses_its_idempotency_key(sai
 
 
 def test_a_request_repeated_after_ctrl_c_reuses_its_idempotency_key(
-    said: Said, monkeypatch: pytest.MonkeyPatch
+    fake_daemon: FakeDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A user who presses Ctrl-C cannot know whether the request was carried out."""
     keys: list[str] = []
@@ -215,7 +227,7 @@ def test_a_request_repeated_after_ctrl_c_reuses_its_idempotency_key(
     monkeypatch.setattr(Client, "_exchange", interrupt)
     for _ in range(2):
         with pytest.raises(KeyboardInterrupt):
-            Client(said.home, "passby up").call("POST", "/x", body={"a": 1})
+            Client(fake_daemon.home, "passby up").call("POST", "/x", body={"a": 1})
     assert keys[0] == keys[1] != ""
 
 
@@ -223,9 +235,9 @@ def test_a_request_repeated_after_ctrl_c_reuses_its_idempotency_key(
 def test_arbitrary_response_bytes_raise_only_local_error(
     tmp_path_factory: pytest.TempPathFactory, answer: bytes, framed: bytes
 ) -> None:
-    one = Said(tmp_path_factory.mktemp("s"))
+    one = FakeDaemon(tmp_path_factory.mktemp("s"))
     try:
-        one.ask(framed + answer, get)
+        one.respond_with(framed + answer, get)
     except LocalError:
         pass
     finally:

@@ -29,7 +29,9 @@ ALL = (SOFA, COVER, BOS, DRILL)
         ("ladder", []),
     ],
 )
-def test_words_match_candidates_by_name(typed: str, meant: list[Candidate]) -> None:
+def test_typed_words_select_the_listings_and_trades_whose_names_they_match(
+    typed: str, meant: list[Candidate]
+) -> None:
     found = named_by(telling_words(typed), ALL)
     assert found.found == meant
     assert not found.is_guess or not meant

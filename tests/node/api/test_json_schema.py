@@ -56,7 +56,7 @@ def test_a_typed_dict_inherits_fields_with_their_descriptions() -> None:
     assert reference == {"$ref": f"{REF_PREFIX}Tree"}
 
 
-def test_a_struct_has_its_wire_names_defaults_and_constraints() -> None:
+def test_a_struct_schema_has_the_json_field_names_defaults_and_constraints() -> None:
     builder = SchemaBuilder()
     builder.schema(_Body)
     assert builder.components()["Body"] == {
@@ -104,7 +104,7 @@ def test_a_schema_accepts_only_values_of_its_type(
 
 
 @pytest.mark.parametrize("annotation", [Any, object, dict, list, list[dict[str, Any]] | None])
-def test_arbitrary_json_counts_as_untyped(annotation: Any) -> None:
+def test_is_untyped_detects_a_schema_that_allows_arbitrary_json(annotation: Any) -> None:
     assert is_untyped(SchemaBuilder().schema(annotation))
 
 
@@ -113,7 +113,7 @@ def test_the_schema_check_reports_missing_and_undeclared_fields() -> None:
     assert list(mismatches(schema, {"b": 1}, "")) == [".a: missing", ".b: not in the schema"]
 
 
-def test_text_after_a_docstring_section_is_kept() -> None:
+def test_parse_docstring_keeps_text_that_follows_a_raises_section() -> None:
     parsed = parse_docstring("Do it.\n\nFirst.\n\nRaises:\n    UsageError: too long.\n\nSecond.")
     assert (parsed.summary, parsed.details) == ("Do it.", "First.\n\nSecond.")
     assert parsed.raises == [("UsageError", "Too long.")]

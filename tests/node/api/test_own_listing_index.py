@@ -31,7 +31,9 @@ async def ann() -> Household:
     return ann
 
 
-async def test_the_index_finds_what_a_full_scan_finds(ann: Household) -> None:
+async def test_name_lookups_through_the_index_agree_with_a_scan_of_all_listings(
+    ann: Household,
+) -> None:
     for name in NAMES:
         await ann.list(name=name)
     index, same = OwnListingIndex(ann.node), ann.node.market.meanings.same

@@ -22,7 +22,7 @@ def resolver(node: Participant) -> ResolveApi:
     return ResolveApi(node, TradesApi(node, messages, WitnessesApi(node)), messages)
 
 
-async def test_name_lookup_finds_a_listing_beyond_the_result_limit_for_nearby_listings(
+async def test_name_lookup_is_not_restricted_by_the_apis_limit_on_list_length(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(other_listings, "API_LIST_MAX", 1)

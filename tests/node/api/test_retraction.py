@@ -30,7 +30,7 @@ def payload_state(node, lot):
 
 
 def test_erasing_a_listing_deletes_its_text_and_otherwise_unused_photos_on_a_peer(tmp_path, capsys):
-    def give(node, name, *widths):
+    def offer_with_photos(node, name, *widths):
         options = []
         for width in widths:
             (tmp_path / f"{width}.jpg").write_bytes(taken_photo(width, 300))
@@ -39,7 +39,10 @@ def test_erasing_a_listing_deletes_its_text_and_otherwise_unused_photos_on_a_pee
 
     with joined(tmp_path, "Anna", "Bo") as (anna, bo):
         bo.says(capsys, "watch", "ladder")
-        lot, other = give(anna, f"{SECRET} ladder", 400, 500), give(anna, "wooden ladder", 500)
+        lot, other = (
+            offer_with_photos(anna, f"{SECRET} ladder", 400, 500),
+            offer_with_photos(anna, "wooden ladder", 500),
+        )
         single, shared = until(lambda: bo.get(f"/v1/lots/{lot}"))["pictures"]
         photos = Home.open(bo.path).pictures_path
         for photo in (single, shared):

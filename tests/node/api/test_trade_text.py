@@ -16,7 +16,8 @@ from passby.protocol.trade import TradeState
 pytestmark = pytest.mark.slow
 
 
-async def test_delivered_goods_are_shown_in_the_sellers_unit_and_not_the_cargo_unit() -> None:
+async def test_delivered_goods_are_shown_in_the_sellers_unit_and_not_the_carriers() -> None:
+    """The seller offers millilitres, while the carrier measures cargo space in grams."""
     async with street(MemoryMaker()) as lane:
         ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
         goods = await ann.list()

@@ -185,9 +185,10 @@ def test_a_second_daemon_on_the_same_directory_or_port_is_refused(
 
 
 @pytest.mark.parametrize("damage", ["garbage", "header", "cut"])
-def test_a_damaged_database_is_reported_and_set_aside_and_causes_no_fork(
+def test_a_damaged_database_is_moved_aside_and_the_node_starts_read_only(
     daemon: Daemon, damage: str
 ) -> None:
+    """Signing new entries without the lost ones would fork the user's chain."""
     daemon.up()
     (lot,) = daemon.offer()
     daemon.client.call("POST", "/v1/shutdown")
@@ -265,11 +266,11 @@ def test_kill_9_loses_nothing_that_was_acknowledged(daemon: Daemon) -> None:
 
 
 def test_a_full_disk_is_reported_loses_nothing_and_does_not_stop_the_node(daemon: Daemon) -> None:
-    def little_room() -> None:
+    def limit_file_size() -> None:
         signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
         resource.setrlimit(resource.RLIMIT_FSIZE, (4_000_000, 4_000_000))
 
-    process = daemon.up(before=little_room)
+    process = daemon.up(before=limit_file_size)
     lots: list[str] = []
 
     def fill() -> None:

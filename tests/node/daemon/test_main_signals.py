@@ -42,9 +42,10 @@ def _log(home: Home) -> str:
     return home.log_path.read_text() if home.log_path.exists() else ""
 
 
-def test_a_background_node_survives_sighup_and_frees_its_ports_before_its_lock(
+def test_a_background_node_reloads_on_sighup_and_closes_its_ports_before_unlocking(
     tmp_path: Path,
 ) -> None:
+    """On shutdown, the daemon lock must be released only after the ports are closed."""
     daemon = Daemon(tmp_path / "ann")
     cli = daemon.passby
     daemon.passby = [sys.executable, "-c", _REPORT_PORTS_AT_UNLOCK, *cli[3:]]

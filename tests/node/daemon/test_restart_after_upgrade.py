@@ -159,7 +159,7 @@ def test_a_broken_upgrade_leaves_the_node_running_until_it_is_fixed(
     package: Path, start: _Start
 ) -> None:
     node = start("anna")
-    # Both files still import: only starting a node shows the first to be broken.
+    # Both files can still be imported. Only starting a node reveals that wiring.py is broken.
     wiring, web_app = package / "node/daemon/wiring.py", package / "node/web/app.py"
     working = wiring.read_text()
     wiring.write_text(f"{working}\n\ndef make_service(*args):\n    {_BROKEN}\n")
@@ -262,7 +262,7 @@ import passby.node.daemon.supervision, segno  # unchanged files still load
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("package")
-def test_a_running_process_refuses_modules_templates_and_subprocesses_of_another_version() -> None:
+def test_a_running_process_refuses_to_load_code_or_templates_from_another_version() -> None:
     subprocess.run([sys.executable, "-c", _MIXING_PROGRAM], check=True)
 
 
@@ -298,7 +298,7 @@ async def test_a_failed_trial_start_of_an_upgrade_is_retried_with_backoff(
     assert (second - first, third - second, restarts) == (120, 240, [True])
 
 
-def test_the_old_code_cache_is_removed_once_no_node_uses_it(tmp_path: Path) -> None:
+def test_a_cached_copy_of_the_package_is_removed_once_no_node_uses_it(tmp_path: Path) -> None:
     cache = tmp_path / "passby" / "code"
     for name in ("used", "stale"):
         (cache / name / "passby").mkdir(parents=True)

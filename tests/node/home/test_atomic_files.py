@@ -14,34 +14,34 @@ from passby.protocol.errors import ConfigError, LocalError
 Names = tuple[str, ...]
 
 
-def kept(path: Path | None) -> PrivateFile[Names]:
+def names_file(path: Path | None) -> PrivateFile[Names]:
     return PrivateFile(path, tuple[str, ...], ())
 
 
 def test_a_written_value_is_read_back(tmp_path: Path) -> None:
-    kept(tmp_path / "names.json").write(("ann", "bo"))
-    assert kept(tmp_path / "names.json").read() == ("ann", "bo")
+    names_file(tmp_path / "names.json").write(("ann", "bo"))
+    assert names_file(tmp_path / "names.json").read() == ("ann", "bo")
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_a_json_file_with_a_bom_or_in_utf_16_is_read(tmp_path: Path, encoding: str) -> None:
     path = tmp_path / "names.json"
     path.write_text('[\r\n"Änne"]', encoding)
-    assert kept(path).read() == ("Änne",)
+    assert names_file(path).read() == ("Änne",)
 
 
 def test_only_the_owner_can_read_the_file(tmp_path: Path) -> None:
-    kept(tmp_path / "names.json").write(("ann",))
+    names_file(tmp_path / "names.json").write(("ann",))
     assert stat.S_IMODE((tmp_path / "names.json").stat().st_mode) == 0o600
 
 
 def test_a_missing_file_gives_the_default(tmp_path: Path) -> None:
-    assert kept(tmp_path / "names.json").read() == ()
+    assert names_file(tmp_path / "names.json").read() == ()
     assert not (tmp_path / "names.json").exists()
 
 
 def test_without_a_path_the_value_is_stored_in_memory() -> None:
-    held = kept(None)
+    held = names_file(None)
     held.write(("ann",))
     assert held.read() == ("ann",)
 
@@ -55,14 +55,14 @@ def test_an_invalid_file_is_reported_with_its_path_and_a_fix(
     path = tmp_path / "names.json"
     path.write_bytes(content)
     with pytest.raises(ConfigError, match=r"names\.json") as caught:
-        kept(path).read()
+        names_file(path).read()
     assert str(path) in caught.value.hint
 
 
 def test_a_failed_write_keeps_the_previous_value(tmp_path: Path) -> None:
     folder = tmp_path / "home"
     folder.mkdir()
-    held = kept(folder / "names.json")
+    held = names_file(folder / "names.json")
     held.write(("ann",))
     (folder / "names.json").unlink()
     folder.rmdir()

@@ -122,7 +122,7 @@ def test_other_users_chains_trimmed_for_a_backup_still_contain_every_trade_entry
             assert all(store.record(ref) for entry in entries for ref in entry.body.refs)
 
 
-def test_only_damage_to_user_data_stops_a_backup(home):
+def test_a_backup_fails_on_a_damaged_user_data_table_but_ignores_other_damaged_tables(home):
     damage_table(home.path, "facts")
     assert "routes.json" in dict(Backup.of(home, (), 1).files)
     damage_table(home.path, "routes")

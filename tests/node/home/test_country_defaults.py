@@ -55,7 +55,7 @@ def _init(home: Path, place: str, *options: str) -> None:
         ("53.8,-1.55", ("--country", "in"), ("IN", "INR", None)),
     ],
 )
-def test_the_country_gives_the_defaults_and_flags_override_them(
+def test_the_country_determines_the_default_settings_and_flags_override_them(
     tmp_path: Path, capsys: Capture, place: str, options: tuple[str, ...], settings: object
 ) -> None:
     _init(tmp_path / "h", place, "--json", *options)
@@ -75,7 +75,7 @@ def test_init_prints_the_country_defaults_and_a_working_command_to_change_the_cu
     assert Home.open(tmp_path / "h").config().currency == "CAD"
 
 
-def test_settings_without_a_country_keep_their_currency_and_formats(tmp_path: Path) -> None:
+def test_an_old_config_without_a_country_keeps_its_currency_and_formats(tmp_path: Path) -> None:
     (tmp_path / "config.toml").write_text(_OLD_CONFIG_IN_PORTLAND)
     config = load(tmp_path / "config.toml", strict=True)
     assert (config.country, config.currency, config.measure) == (None, "EUR", None)

@@ -132,16 +132,17 @@ def test_an_inventory_database_with_the_first_schema_still_opens(tmp_path: Path)
     assert bike.shown
 
 
-def test_only_unpublished_items_are_copied_to_a_new_pseudonymous_travel_device(
+def test_an_export_can_be_limited_to_items_that_were_never_published(
     tmp_path: Path,
 ) -> None:
+    """A pseudonymous travel device may get only items that no other node knows about."""
     path = tmp_path / "things.db"
     path.write_bytes((SCHEMAS / "things.1.db").read_bytes())
     found = [one.life.product for one in read_copied(copied_things(path, is_untold=True))]
     assert [one.name for one in found if one] == ["Cordless drill", "brake fluid"]
 
 
-def test_a_salvaged_inventory_left_under_its_temporary_name_by_a_crash_is_used(
+def test_a_repaired_inventory_database_is_used_if_a_crash_left_it_under_a_temporary_name(
     tmp_path: Path,
 ) -> None:
     path = tmp_path / "things.db"

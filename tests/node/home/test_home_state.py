@@ -143,7 +143,7 @@ def test_a_legacy_json_file_with_crlf_a_bom_or_utf_16_is_imported(home, encoding
     assert (names(home).read(), all_aside(home)) == (("Käse",), [])
 
 
-def test_a_restarted_node_remembers_that_consent_to_public_listing_boards_was_edited(home):
+def test_an_edit_of_the_consent_list_for_public_listing_boards_is_remembered_on_restart(home):
     def restarted():
         return BoardConsent(home / "board-consent.json", None)
 

@@ -27,7 +27,7 @@ NOW_MS = 1_767_225_600_000
 ROOT = SigningKey(b"r" * 32)
 
 
-def made(folder: Path, *, trip: bool = True, trip_hours: int = 0) -> Home:
+def create_trip_home(folder: Path, *, trip: bool = True, trip_hours: int = 0) -> Home:
     config = Config(name="traveller", cell=cell_text(HOME), mdns=False, trip_hours=trip_hours)
     return create_home_for(folder / "home", config, ROOT, now_ms=NOW_MS, trip=trip)
 
@@ -44,7 +44,7 @@ def all_bytes(home: Home) -> bytes:
 
 
 def test_the_renewed_directory_contains_no_trace_of_the_old_keys(tmp_path: Path) -> None:
-    home = made(tmp_path)
+    home = create_trip_home(tmp_path)
     (home.wishes_path).write_text("[]")
     (home.places_path).write_text("[]")
     (home.followed_path).write_text("[]")
@@ -68,7 +68,7 @@ def test_the_renewed_directory_contains_no_trace_of_the_old_keys(tmp_path: Path)
 def test_a_renewed_device_uses_the_users_root_key_only_if_that_key_is_supplied(
     tmp_path: Path,
 ) -> None:
-    home = made(tmp_path)
+    home = create_trip_home(tmp_path)
     renew(home, NOW_MS, ROOT)
     assert Certificate.parse(home.certificate).root == ROOT.public
     renew(home, NOW_MS)
@@ -77,11 +77,11 @@ def test_a_renewed_device_uses_the_users_root_key_only_if_that_key_is_supplied(
 
 def test_only_a_pseudonymous_travel_device_can_renew_its_keys(tmp_path: Path) -> None:
     with pytest.raises(RefusedError, match="not a trip device"):
-        renew(made(tmp_path, trip=False), NOW_MS)
+        renew(create_trip_home(tmp_path, trip=False), NOW_MS)
 
 
 def test_keys_cannot_be_renewed_while_the_node_is_running(tmp_path: Path) -> None:
-    home = made(tmp_path)
+    home = create_trip_home(tmp_path)
     with home.lock(), pytest.raises(LocalError, match="already running"):
         renew(home, NOW_MS)
     assert secrets(home)
@@ -91,11 +91,11 @@ def test_keys_cannot_be_renewed_while_the_node_is_running(tmp_path: Path) -> Non
 def test_a_crash_at_either_rename_leaves_a_usable_data_directory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: int
 ) -> None:
-    home = made(tmp_path)
+    home = create_trip_home(tmp_path)
     before = secrets(home)
     rename, done = Path.rename, 0
 
-    def breaks(path: Path, target: Path) -> Path:
+    def failing_rename(path: Path, target: Path) -> Path:
         nonlocal done
         done += 1
         if done == step:
@@ -103,7 +103,7 @@ def test_a_crash_at_either_rename_leaves_a_usable_data_directory(
         return rename(path, target)
 
     # Intercept only the directory renames, not those of atomic file writes.
-    monkeypatch.setattr("passby.node.home.travel_key_rotation.Path.rename", breaks)
+    monkeypatch.setattr("passby.node.home.travel_key_rotation.Path.rename", failing_rename)
     with pytest.raises(KeyboardInterrupt):
         renew(home, NOW_MS)
     monkeypatch.undo()
@@ -113,10 +113,10 @@ def test_a_crash_at_either_rename_leaves_a_usable_data_directory(
     assert not secrets(Home.open(home.path)) & before
 
 
-async def test_open_listings_and_trades_count_as_obligations_until_they_expire(
+async def test_open_listings_and_trades_count_as_obligations_of_the_old_keys_until_they_expire(
     tmp_path: Path,
 ) -> None:
-    home = made(tmp_path)
+    home = create_trip_home(tmp_path)
     async with street(MemoryMaker(), tmp_path) as here:
         ann, ben = await here.settle("ann", "ben")
         lot = await ann.list()
@@ -134,7 +134,7 @@ async def test_open_listings_and_trades_count_as_obligations_until_they_expire(
 def test_keys_older_than_the_configured_age_are_renewed_at_the_next_start(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    home = made(tmp_path, trip_hours=24)
+    home = create_trip_home(tmp_path, trip_hours=24)
     before = secrets(home)
     session = Session(home.path, as_json=False)
     renew_if_due(session)

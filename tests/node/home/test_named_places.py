@@ -63,7 +63,7 @@ def test_the_number_of_saved_places_is_limited(places: OwnPlaces) -> None:
         places.add(" ", "52.37,4.88")
 
 
-def test_only_a_geographic_time_zone_gives_a_location() -> None:
+def test_a_location_is_guessed_from_a_regional_time_zone_but_not_from_utc() -> None:
     assert around_zone("Etc/UTC") is None
     assert around_zone("US/Eastern") == around_zone("America/New_York") is not None
     assert apart_km(around_zone("America/Argentina/Cordoba") or (0, 0), (-31.41, -64.19)) < 5

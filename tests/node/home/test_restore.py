@@ -49,17 +49,17 @@ def test_a_restore_interrupted_at_any_rename_can_resume_and_preserves_the_old_da
 ) -> None:
     left = [0]
 
-    def until_the_cut(move: Any) -> Any:
-        def moved(*paths: Path) -> Any:
+    def with_power_cut(move: Any) -> Any:
+        def move_or_fail(*paths: Path) -> Any:
             left[0] -= 1
             if left[0] == 0:
                 raise PowerCutError
             return move(*paths)
 
-        return moved
+        return move_or_fail
 
     for name in ("rename", "replace"):
-        monkeypatch.setattr(Path, name, until_the_cut(getattr(Path, name)))
+        monkeypatch.setattr(Path, name, with_power_cut(getattr(Path, name)))
     for moves in count(1):
         home = in_use(tmp_path / str(moves))
         before = home.ledger_seed
@@ -118,9 +118,10 @@ def test_a_restore_keeps_this_devices_photos_encryption_keys_and_machine_setting
     assert not home.config().public_discovery
 
 
-async def test_an_uploaded_backup_that_embeds_its_recovery_phrase_loses_its_notify_command(
+async def test_notify_command_is_dropped_from_an_uploaded_backup_that_includes_its_own_phrase(
     tmp_path: Path,
 ) -> None:
+    """Anyone could have made such a backup, so its shell command cannot be trusted."""
     config = Config(name="Eve", cell=CELL, notify_command="ring")
     home, words = create_home(tmp_path / "eve", config, now_ms=0)
     sealed = Backup.of(home, (), 0).seal()

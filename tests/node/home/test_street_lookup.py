@@ -44,7 +44,7 @@ def test_a_town_name_resolves_to_the_town_and_not_to_a_street(places: OwnPlaces,
         ("Zurcherstra", ["Zürcher Straße, Vaduz"]),
     ],
 )
-def test_an_unclear_street_is_offered_as_a_choice(
+def test_an_ambiguous_or_partial_street_name_raises_an_error_that_lists_the_candidates(
     places: OwnPlaces, text: str, labels: list[str]
 ) -> None:
     with pytest.raises(AmbiguousPlaceError) as raised:

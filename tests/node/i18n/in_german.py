@@ -98,7 +98,7 @@ def faults_of_help(home: Path) -> list[str]:
         if words not in {"dev simulate", "dev bench"}:
             text = re.sub(r"(?m)^  passby (?:.*\\\n)*.*", "", printed(home, f"{words} --help"))
             typed = " ".join([*subcommands(path), *map(_typed, command.params)])
-            faults += faults_in(f"`{words} --help`", text, frozenset(_WORD.findall(typed)))
+            faults += untranslated_lines(f"`{words} --help`", text, frozenset(_WORD.findall(typed)))
     return faults
 
 
@@ -108,7 +108,7 @@ def _typed(parameter: click.Parameter) -> str:
     return f"{parameter.metavar or ''} {choices} {parameter.default}"
 
 
-def faults_in(where: str, text: str, own: frozenset[str] = frozenset()) -> list[str]:
+def untranslated_lines(where: str, text: str, own: frozenset[str] = frozenset()) -> list[str]:
     """Return each line of a text that contains English."""
     lines = ((english_in(line, own), line) for line in text.splitlines())
     return [f"{words} in {where}: {plain(line).strip()[:200]}" for words, line in lines if words]
@@ -122,12 +122,12 @@ class Street:
         self._stopped: set[str] = set()
         for home in homes:
             home.post("/v1/settings", {"key": "language", "value": MARKED})
-        # The locale in which their pages and commands make requests.
+        # Use the same pseudo-locale in which the web UI and the CLI make their requests.
         with use_catalogue(catalogue(MARKED)):
             every_state.fill(homes, folder)
         (folder / "lager.csv").write_text("name,amount,price\nSofa,1,4 EUR\n")
         anna = homes[0]
-        wait_for("the last yes", lambda: _is_carried(anna))
+        wait_for("the last yes", lambda: _has_committed_bundle(anna))
         said = " ".join(word for home in homes for word in _code_words(home))
         kinds = " ".join(called(kind, "de") or "" for kind in names_in(""))
         self.own = frozenset(_WORD.findall(f"{said} {TABLES['own']} {kinds}"))
@@ -166,7 +166,7 @@ class Street:
         return [
             fault
             for home, line in self.typed()
-            for fault in faults_in(
+            for fault in untranslated_lines(
                 f"{home.name}'s `{line[:30]}`",
                 self._printed(home, line),
                 self.own
@@ -190,7 +190,7 @@ def _code_words(home: LocalNode) -> frozenset[str]:
     return frozenset(" ".join(re.findall(r'code": "([^"]+)"', json.dumps(trades))).split())
 
 
-def _is_carried(home: LocalNode) -> bool:
+def _has_committed_bundle(home: LocalNode) -> bool:
     """Return whether the node has a multi-listing trade to which every seller has committed."""
     trades = home.get("/v1/trades")["trades"]
     return any(all(leg["committed"] for leg in one["legs"]) for one in trades if one["legs"][1:])
@@ -214,7 +214,7 @@ class _Reader(Visitor):
 
     def _read(self, page: Page, where: str) -> None:
         if not page.address.endswith("words"):  # pickup codes and the recovery phrase
-            self.english += faults_in(where[:30], "\n".join(page.said), self._own)
+            self.english += untranslated_lines(where[:30], "\n".join(page.said), self._own)
 
     def _try(self, form: Form, waiting: deque[str]) -> None:
         if self._sends and not form.action.startswith("/node"):

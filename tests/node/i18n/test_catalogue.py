@@ -38,7 +38,9 @@ def values_in(template: str) -> list[tuple[str, str | None, str]]:
         ({"LANGUAGE": "nl:de", "LANG": "de_DE.UTF-8"}, "nl"),
     ],
 )
-def test_the_language_defaults_to_the_systems(environment: dict[str, str], tag: str) -> None:
+def test_the_language_defaults_to_the_system_language(
+    environment: dict[str, str], tag: str
+) -> None:
     assert system_language(environment) == tag
 
 
@@ -99,7 +101,7 @@ def test_the_compiled_catalogue_matches_its_source() -> None:
 
 @pytest.mark.e2e
 def test_a_data_directory_created_in_german_keeps_using_german(tmp_path: Path) -> None:
-    def typed(*words: str, language: str) -> str:
+    def run_cli(*words: str, language: str) -> str:
         done = subprocess.run(
             [sys.executable, "-m", "passby.node.cli", "--home", str(tmp_path / "home"), *words],
             env={**os.environ, "LANG": language, "LC_ALL": language, "LANGUAGE": ""},
@@ -109,13 +111,15 @@ def test_a_data_directory_created_in_german_keeps_using_german(tmp_path: Path) -
         )
         return done.stdout + done.stderr
 
-    made = typed("init", "--name", "Eva", "--at", "52.375,4.884", "--yes", language="de_DE.UTF-8")
+    made = run_cli("init", "--name", "Eva", "--at", "52.375,4.884", "--yes", language="de_DE.UTF-8")
     assert "Diese 24 Wörter sind deine Wiederherstellungsphrase." in made
-    assert "Der Knoten in" in typed("status", language="C.UTF-8")
-    assert "Etwas verkaufen." in typed("offer", "--help", language="C.UTF-8")
-    assert '"message": "The node in' in typed("status", "--json", language="de_DE.UTF-8")
-    assert "language ist jetzt en." in typed("config", "set", "language", "en", language="C.UTF-8")
-    assert "The node in" in typed("status", language="de_DE.UTF-8")
+    assert "Der Knoten in" in run_cli("status", language="C.UTF-8")
+    assert "Etwas verkaufen." in run_cli("offer", "--help", language="C.UTF-8")
+    assert '"message": "The node in' in run_cli("status", "--json", language="de_DE.UTF-8")
+    assert "language ist jetzt en." in run_cli(
+        "config", "set", "language", "en", language="C.UTF-8"
+    )
+    assert "The node in" in run_cli("status", language="de_DE.UTF-8")
 
 
 @pytest.mark.slow
@@ -130,7 +134,8 @@ def test_translatable_labels_are_extracted_from_the_cli_feature_and_lab_packages
         assert any(place.startswith(folder) for place in places[label]), label
 
 
-def test_the_term_public_discovery_is_always_translated_as_online_suche() -> None:
+def test_the_german_for_public_discovery_is_always_online_suche() -> None:
+    """The catalogue must use the one term "Online-Suche" for this feature."""
     for entry in GERMAN.read_text(encoding="utf-8").replace('"\n"', "").split("\n\n"):
         english, _, german = entry.lower().partition("msgid")[2].partition("msgstr")
         assert "public discovery" not in english or "online-suche" in german, entry

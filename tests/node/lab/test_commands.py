@@ -15,7 +15,7 @@ from passby.node.lab.bench import matching_speed_and_quality, mesh, mesh_churn, 
     [([], mesh, "run"), (["--rate", "5"], mesh, "run_at"), (["--churn"], mesh_churn, "run")],
     ids=["search", "rate", "churn"],
 )
-def test_seconds_overrides_the_duration_of_each_mesh_benchmark(
+def test_the_seconds_option_overrides_the_duration_of_each_mesh_benchmark(
     monkeypatch, tmp_path, options, module, name
 ) -> None:
     benchmark = create_autospec(getattr(module, name), return_value={})

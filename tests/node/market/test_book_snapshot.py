@@ -45,15 +45,15 @@ def books() -> tuple[Book, Book]:
 
 
 @pytest.fixture
-def shelved(tmp_path: Path) -> Path:
+def saved_snapshot(tmp_path: Path) -> Path:
     """Save a snapshot of 100 offers and 100 requests, and return its path."""
     path = tmp_path / "books.npz"
     trio.run(book_snapshot.save_snapshot, path, books())
     return path
 
 
-def test_a_snapshot_round_trips(shelved: Path) -> None:
-    found = book_snapshot.load_snapshot(shelved)
+def test_a_snapshot_round_trips(saved_snapshot: Path) -> None:
+    found = book_snapshot.load_snapshot(saved_snapshot)
     assert found is not None
     assert [list(book) for book in found] == [list(book) for book in books()]
 
@@ -64,14 +64,14 @@ async def test_a_snapshot_saved_while_listings_change_contains_only_intact_listi
     monkeypatch.setattr(book_snapshot, "SHELF_STEP", 10)
     made = books()
 
-    async def meddle() -> None:
+    async def change_listings() -> None:
         for number in range(100):
             made[0].remove(lot(Side.OFFER, number).id)
             made[0].insert(lot(Side.OFFER, 1_000 + number))
             await trio.lowlevel.checkpoint()
 
     async with trio.open_nursery() as nursery:
-        nursery.start_soon(meddle)
+        nursery.start_soon(change_listings)
         await book_snapshot.save_snapshot(tmp_path / "books.npz", made)
     found = book_snapshot.load_snapshot(tmp_path / "books.npz")
     assert found is not None
@@ -80,63 +80,63 @@ async def test_a_snapshot_saved_while_listings_change_contains_only_intact_listi
     assert list(found[1]) == list(made[1])
 
 
-def test_loading_a_snapshot_does_not_delete_it(shelved: Path) -> None:
-    assert book_snapshot.load_snapshot(shelved) is not None
-    assert book_snapshot.load_snapshot(shelved) is not None
+def test_loading_a_snapshot_does_not_delete_it(saved_snapshot: Path) -> None:
+    assert book_snapshot.load_snapshot(saved_snapshot) is not None
+    assert book_snapshot.load_snapshot(saved_snapshot) is not None
 
 
 @pytest.mark.parametrize("at", [0.0, 0.1, 0.3, 0.5, 0.7, 0.9, 0.99])
-def test_a_damaged_snapshot_is_ignored_and_deleted(shelved: Path, at: float) -> None:
-    raw = bytearray(shelved.read_bytes())
+def test_a_damaged_snapshot_is_ignored_and_deleted(saved_snapshot: Path, at: float) -> None:
+    raw = bytearray(saved_snapshot.read_bytes())
     place = int(at * len(raw))
     raw[place : place + 200] = bytes(byte ^ 0x5A for byte in raw[place : place + 200])
-    shelved.write_bytes(raw)
-    assert book_snapshot.load_snapshot(shelved) is None
-    assert not shelved.exists()
+    saved_snapshot.write_bytes(raw)
+    assert book_snapshot.load_snapshot(saved_snapshot) is None
+    assert not saved_snapshot.exists()
 
 
 @settings(max_examples=examples(60), suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(data=st.data())
-def test_random_damage_never_raises(shelved: Path, data: st.DataObject) -> None:
-    raw = bytearray(shelved.read_bytes()) if shelved.exists() else bytearray(b"gone")
+def test_random_damage_never_raises(saved_snapshot: Path, data: st.DataObject) -> None:
+    raw = bytearray(saved_snapshot.read_bytes()) if saved_snapshot.exists() else bytearray(b"gone")
     for _ in range(data.draw(st.integers(1, 4))):
         raw[data.draw(st.integers(0, len(raw) - 1))] ^= 1 << data.draw(st.integers(0, 7))
-    damaged = shelved.with_name("damaged.npz")
+    damaged = saved_snapshot.with_name("damaged.npz")
     damaged.write_bytes(raw)
     found = book_snapshot.load_snapshot(damaged)
     assert found is None or [len(book) for book in found] == [100, 100]
 
 
-def test_a_snapshot_with_another_zip_compression_method_is_ignored(shelved: Path) -> None:
-    whole = shelved.read_bytes()
+def test_a_snapshot_with_another_zip_compression_method_is_ignored(saved_snapshot: Path) -> None:
+    whole = saved_snapshot.read_bytes()
     entry = whole.index(b"PK\x01\x02")
     for packing in (8, 9, 12, 14, 93, 99):
         raw = bytearray(whole)
         raw[entry + 10] = packing
-        shelved.write_bytes(raw)
-        assert book_snapshot.load_snapshot(shelved) is None
+        saved_snapshot.write_bytes(raw)
+        assert book_snapshot.load_snapshot(saved_snapshot) is None
 
 
-def test_a_truncated_snapshot_is_ignored(shelved: Path) -> None:
-    shelved.write_bytes(shelved.read_bytes()[:-500])
-    assert book_snapshot.load_snapshot(shelved) is None
+def test_a_truncated_snapshot_is_ignored(saved_snapshot: Path) -> None:
+    saved_snapshot.write_bytes(saved_snapshot.read_bytes()[:-500])
+    assert book_snapshot.load_snapshot(saved_snapshot) is None
 
 
-def test_only_the_owner_can_read_a_snapshot(shelved: Path) -> None:
-    assert shelved.stat().st_mode & 0o777 == 0o600
+def test_only_the_owner_can_read_a_snapshot(saved_snapshot: Path) -> None:
+    assert saved_snapshot.stat().st_mode & 0o777 == 0o600
 
 
 def test_a_failed_write_keeps_the_previous_snapshot(
-    shelved: Path, monkeypatch: pytest.MonkeyPatch
+    saved_snapshot: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail(*_: Any) -> None:
         raise OSError(28, "No space left on device")
 
-    before = shelved.read_bytes()
+    before = saved_snapshot.read_bytes()
     monkeypatch.setattr(book_snapshot, "_write", fail)
-    trio.run(book_snapshot.save_snapshot, shelved, books())
-    assert shelved.read_bytes() == before
-    assert list(shelved.parent.iterdir()) == [shelved]
+    trio.run(book_snapshot.save_snapshot, saved_snapshot, books())
+    assert saved_snapshot.read_bytes() == before
+    assert list(saved_snapshot.parent.iterdir()) == [saved_snapshot]
 
 
 def test_a_snapshot_in_another_format_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -41,7 +41,7 @@ ME = SigningKey(bytes(32))
 SOON_MS = NOW_MS + 1_000_000
 
 
-def opened_on(store: SqliteStore, clock: Callable[[], int]) -> tuple[Chains, Market]:
+def open_market(store: SqliteStore, clock: Callable[[], int]) -> tuple[Chains, Market]:
     """Open the chains and the market as a starting node does."""
     chains = Chains(InlineStorage(store, ME.public), ME, clock, bytes)
     return chains, Market(chains, clock, HERE)
@@ -62,16 +62,16 @@ class History:
 
     def node(self) -> tuple[Chains, Market]:
         """Open another node on the same store."""
-        return opened_on(self.store, lambda: self.now_ms)
+        return open_market(self.store, lambda: self.now_ms)
 
-    async def hear(self, *records: Record) -> None:
+    async def receive(self, *records: Record) -> None:
         await self.chains.admit(records, SignatureCheck.EACH)
 
     async def step(self) -> None:
         """Apply one random event that is currently possible."""
         author = self.draw(st.sampled_from(self.authors))
         if not author.records:
-            await self.hear(author.genesis())
+            await self.receive(author.genesis())
             return
         often = [self.list, self.list, self.ask, self.reserve, self.release, self.close]
         rarely = [self.withdraw, self.erase, self.forget, self.fork, self.pass_time, self.adjust]
@@ -95,9 +95,9 @@ class History:
         self.lots.append((author, lot))
         self.placed.append(lot)
         bare = Record(lot.entry) if self.draw(st.booleans()) else lot
-        await self.hear(bare)
+        await self.receive(bare)
         if bare is not lot and self.draw(st.booleans()):
-            await self.hear(lot)
+            await self.receive(lot)
 
     async def ask(self, author: Author) -> None:
         payload = encode_payload(
@@ -108,7 +108,7 @@ class History:
         )  # fmt: skip
         wish = author.request(payload=payload, cell=topic_cell(HERE))
         self.placed.append(wish)
-        await self.hear(wish)
+        await self.receive(wish)
 
     def own(self, author: Author) -> list[Record]:
         return [lot for by, lot in self.lots if by is author and author._lots[lot.entry.seq][1]]
@@ -118,24 +118,24 @@ class History:
             lot = self.draw(st.sampled_from(lots))
             held = author.reserve(lot, self.draw(st.integers(1, author._lots[lot.entry.seq][1])))
             self.reserves.append((author, lot, held))
-            await self.hear(held)
+            await self.receive(held)
 
     async def release(self, author: Author) -> None:
         held = [each for each in self.reserves if each[0] is author]
         if held:
             found = self.draw(st.sampled_from(held))
             self.reserves.remove(found)
-            await self.hear(author.release(found[1], found[2]))
+            await self.receive(author.release(found[1], found[2]))
 
     async def adjust(self, author: Author) -> None:
         if lots := self.own(author):
-            await self.hear(author.adjust(self.draw(st.sampled_from(lots)), -1))
+            await self.receive(author.adjust(self.draw(st.sampled_from(lots)), -1))
 
     async def close(self, author: Author) -> None:
         free = [lot for lot in self.own(author) if not author._lots[lot.entry.seq][2]]
         if free:
             lot = self.draw(st.sampled_from(free))
-            await self.hear(author.close(lot))
+            await self.receive(author.close(lot))
             self.lots.remove((author, lot))
 
     async def withdraw(self, author: Author) -> None:
@@ -146,7 +146,7 @@ class History:
         ]
         if wishes:
             wish = self.draw(st.sampled_from(wishes))
-            await self.hear(author.say(EntryType.WITHDRAW, refs=(wish.id,), facts=(wish.seq,)))
+            await self.receive(author.say(EntryType.WITHDRAW, refs=(wish.id,), facts=(wish.seq,)))
 
     async def erase(self, author: Author) -> None:
         if own := [each for each in self.placed if each.entry.author == author.public]:
@@ -156,11 +156,11 @@ class History:
         if self.draw(st.integers(0, 3)) == 0:
             await self.chains.forget([author.public])
             if self.draw(st.booleans()):
-                await self.hear(*author.records)
+                await self.receive(*author.records)
 
     async def fork(self, author: Author) -> None:
         if len(author.records) > 2 and self.draw(st.integers(0, 5)) == 0:
-            await self.hear(author.fork(len(author.records)).note())
+            await self.receive(author.fork(len(author.records)).note())
 
     async def pass_time(self, _: Author) -> None:
         self.now_ms += self.draw(st.sampled_from([0, 2_000_000]))
@@ -182,7 +182,7 @@ class History:
         return market.offers, market.requests
 
 
-async def whole(market: Market) -> list[dict[bytes, BookLot]]:
+async def loaded_contents(market: Market) -> list[dict[bytes, BookLot]]:
     """Return the contents of a running market's order books once they are fully loaded."""
     with trio.fail_after(60):
         while not market.is_whole:  # noqa: ASYNC110  # virtual time, or a moment
@@ -190,11 +190,11 @@ async def whole(market: Market) -> list[dict[bytes, BookLot]]:
     return [{lot.id: lot for lot in book} for book in History.books(market)]
 
 
-async def started(market: Market) -> list[dict[bytes, BookLot]]:
+async def contents_after_start(market: Market) -> list[dict[bytes, BookLot]]:
     """Run the market until its order books are loaded, and return their contents."""
     async with trio.open_nursery() as nursery:
         nursery.start_soon(market.run)
-        found = await whole(market)
+        found = await loaded_contents(market)
         nursery.cancel_scope.cancel()
     return found
 
@@ -214,7 +214,7 @@ def sqlite() -> Iterator[SqliteStore]:
             store.close()
 
 
-async def tell(store: SqliteStore, data: st.DataObject) -> None:
+async def check_random_history(store: SqliteStore, data: st.DataObject) -> None:
     """Apply random events, then assert that live, rebuilt and snapshot-restored books agree."""
     history = History(store, data)
     before, after = data.draw(st.integers(0, 15)), data.draw(st.integers(0, 15))
@@ -225,12 +225,12 @@ async def tell(store: SqliteStore, data: st.DataObject) -> None:
         books = history.copied()
         for _ in range(after):
             await history.step()
-        heard = await whole(history.market)
+        heard = await loaded_contents(history.market)
         nursery.cancel_scope.cancel()
-    read = await started(history.node()[1])
+    read = await contents_after_start(history.node()[1])
     adopting = history.node()[1]
     adopting.adopt(*books)
-    assert await started(adopting) == read
+    assert await contents_after_start(adopting) == read
     # The node that saw every event agrees, except for listings with no stock left.
     assert read == [
         {id_: lot for id_, lot in book.items() if lot.remaining and lot.until_ms > history.now_ms}
@@ -246,7 +246,7 @@ def test_books_restored_from_any_snapshot_equal_books_rebuilt_from_the_ledger(
     opened: Callable[[], Any], data: st.DataObject
 ) -> None:
     with opened() as store:
-        trio.run(tell, store, data, clock=MockClock(autojump_threshold=0))
+        trio.run(check_random_history, store, data, clock=MockClock(autojump_threshold=0))
 
 
 @pytest.mark.e2e
@@ -262,7 +262,7 @@ def test_a_killed_node_restarts_with_its_open_listings(tmp_path: Path) -> None:
     def shown() -> set[str]:
         return {each["id"] for each in node.get("/v1/book", limit=1000)["lots"]}
 
-    def words(typed: str) -> set[str]:
+    def search(typed: str) -> set[str]:
         return {each["id"] for each in node.get("/v1/book", text=typed, limit=1000)["lots"]}
 
     try:
@@ -286,7 +286,7 @@ def test_a_killed_node_restarts_with_its_open_listings(tmp_path: Path) -> None:
         node.start()
         node.wait_until_up()
         wait_for("the book", lambda: shown() == {kept, added, erased} or None)
-        wait_for("the words", lambda: words("lamp") == {kept, added, erased} or None)
+        wait_for("the words", lambda: search("lamp") == {kept, added, erased} or None)
         # Erased listings must not remain in the snapshot either.
         node.post(f"/v1/ledger/entries/{erased}/erase")
         assert not node.home.books_path.exists()
@@ -301,7 +301,7 @@ def test_a_killed_node_restarts_with_its_open_listings(tmp_path: Path) -> None:
 async def test_a_snapshot_from_another_ledger_is_corrected_to_match_this_one(
     tmp_path: Path,
 ) -> None:
-    _, market = opened_on(MemoryStore(), lambda: NOW_MS)
+    _, market = open_market(MemoryStore(), lambda: NOW_MS)
     path = tmp_path / "books.npz"
     strange = Book(Side.OFFER), Book(Side.REQUEST)
     for number in range(10):
@@ -317,4 +317,4 @@ async def test_a_snapshot_from_another_ledger_is_corrected_to_match_this_one(
     assert found is not None
     assert len(found[0]) == 10
     market.adopt(*found)
-    assert await started(market) == [{}, {}]
+    assert await contents_after_start(market) == [{}, {}]

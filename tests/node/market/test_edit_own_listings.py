@@ -113,7 +113,7 @@ async def ann(tmp_path: Path) -> Household:
     return made
 
 
-async def test_an_edited_offer_is_still_reachable_by_its_first_id(ann: Household) -> None:
+async def test_an_edited_offer_can_still_be_addressed_by_its_original_id(ann: Household) -> None:
     jam = await ann.list()
     cheaper = await ann.offers.change(jam, {"price": JAM["price"] | {"minor": 200}})
     plum = await ann.offers.change(jam, {"name": "Plum jam"})
@@ -177,7 +177,7 @@ async def test_a_fully_reserved_offer_cannot_be_edited(ann: Household) -> None:
         await ann.offers.change(jam, {"name": "Plum jam"})
 
 
-async def test_pausing_an_offer_reads_no_more_of_the_ledger_when_many_are_paused(
+async def test_the_ledger_reads_needed_to_pause_an_offer_do_not_grow_with_the_paused_count(
     ann: Household, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lots = [await ann.list(name=f"Jam {number}") for number in range(40)]

@@ -26,13 +26,13 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
-async def shut(who: Household, lot: bytes) -> None:
+async def close_listing(who: Household, lot: bytes) -> None:
     record = who.participant.chains.reader.record(lot)
     assert record is not None
     await close(who.participant.chains, record)
 
 
-def wants(who: Household, wish: bytes) -> bool:
+def has_request(who: Household, wish: bytes) -> bool:
     return wish in who.participant.market.requests
 
 
@@ -65,15 +65,15 @@ async def test_a_withdrawn_request_leaves_every_book_and_stays_closed_after_a_re
     async with street(Libp2pMaker(), tmp_path) as here:
         ann, ben = await here.settle("ann", "ben")
         wish, other = await ben.list(**WISH), await ben.list(**WISH)
-        await eventually(lambda: wants(ann, wish) and wants(ann, other))
-        await shut(ben, wish)
-        assert not wants(ben, wish)
-        await eventually(lambda: not wants(ann, wish))
+        await eventually(lambda: has_request(ann, wish) and has_request(ann, other))
+        await close_listing(ben, wish)
+        assert not has_request(ben, wish)
+        await eventually(lambda: not has_request(ann, wish))
         with pytest.raises(RefusedError, match="already"):
-            await shut(ben, wish)
+            await close_listing(ben, wish)
         await ann.restart(ben)
-        await eventually(lambda: wants(ann, other))
-        assert not wants(ann, wish)
+        await eventually(lambda: has_request(ann, other))
+        assert not has_request(ann, wish)
 
 
 async def test_a_closed_offer_leaves_the_book_and_only_its_author_can_close_it(
@@ -81,16 +81,16 @@ async def test_a_closed_offer_leaves_the_book_and_only_its_author_can_close_it(
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot, wish = await ann.list(), await ben.list(**WISH)
-    await eventually(lambda: ben.has_lot(lot) and wants(ann, wish))
+    await eventually(lambda: ben.has_lot(lot) and has_request(ann, wish))
     for one in (lot, wish):
         thief = ben if one == lot else ann
         with pytest.raises(RefusedError, match="isn't one of your listings"):
-            await shut(thief, one)
+            await close_listing(thief, one)
     await ann.participant.say([Draft(EntryType.WITHDRAW, (wish,), (2,))])
-    await shut(ann, lot)
+    await close_listing(ann, lot)
     await eventually(lambda: not ben.has_lot(lot))
-    assert wants(ben, wish)
-    assert wants(ann, wish)
+    assert has_request(ben, wish)
+    assert has_request(ann, wish)
 
 
 async def test_each_side_of_a_settled_trade_rates_it_once_and_outsiders_do_not_count(

@@ -44,7 +44,7 @@ def suggested(goods: Goods, local: LocalPrices | None = None, now_ms: int = NOW_
     return suggestion
 
 
-def test_five_weeks_before_expiry_goods_start_at_half_price_and_end_at_a_fifth() -> None:
+def test_goods_expiring_in_five_weeks_fall_from_half_to_a_fifth_of_the_original_price() -> None:
     price = suggested(FLUID).price
     assert (price.minor_at(NOW_MS), price.minor_at(FLUID.best_before_ms)) == (600, 240)
     assert price_label(terms_json(price)) == "6.00-2.40EUR"
@@ -83,7 +83,7 @@ def test_the_suggested_price_falls_over_time_if_expiry_is_days_away(
 
 
 @given(any_goods, any_local)
-def test_the_suggested_price_schedule_is_the_same_until_its_first_breakpoint(
+def test_the_suggested_schedule_does_not_change_if_recomputed_before_its_first_breakpoint(
     goods: Goods, local: LocalPrices | None
 ) -> None:
     price = suggested(goods, local).price

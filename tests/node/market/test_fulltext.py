@@ -20,18 +20,18 @@ from passby.node.market.listing import close, draft_of, read_listed
 NEARBY, FARTHER = cell_at(52.378, 4.884), cell_at(52.39, 4.89)
 
 
-async def found(household: Household, typed: str, **filters: Any) -> list[bytes]:
+async def search_ids(household: Household, typed: str, **filters: Any) -> list[bytes]:
     asked = {"side": Side.OFFER, "radius_m": 5_000, "limit": 50} | filters
     side = asked.pop("side")
     lots = await household.participant.market.search(side, typed, **asked)
     return [lot.id for lot, _ in lots]
 
 
-def files_of(folder: Path) -> list[Path]:
+def index_files(folder: Path) -> list[Path]:
     return list(folder.glob("ann.words.db*"))
 
 
-async def take_off(household: Household, lot: bytes) -> None:
+async def close_listing(household: Household, lot: bytes) -> None:
     record = household.participant.chains.reader.record(lot)
     assert record is not None
     await close(household.participant.chains, record)
@@ -50,20 +50,20 @@ async def test_a_peers_listing_is_found_by_its_text_until_it_is_closed(
         lot = await ann.list(name="Bremsflüssigkeit DOT 4", text="half a tin, opened in May")
         other = await ann.list(name="Winter tyres", category="cars/tyres", gtin="4006381333931")
         await eventually(lambda: ben.has_lot(lot) and ben.has_lot(other))
-        assert await found(ben, "bremsflüssigkeit dot 4") == [lot]
-        assert await found(ben, "4 DOT tin") == [lot]
-        assert await found(ben, "may op") == [lot]
-        assert await found(ben, "tyres", category="fluids") == []
-        assert await found(ben, "tyres", category="cars") == [other]
-        assert await found(ben, "tyres", gtin="04006381333931") == [other]
-        assert await found(ben, "tyres", gtin="4012345678901") == []
-        assert await found(ben, "tyres", own=True) == []
-        assert await found(ann, "tyres", own=True) == [other]
-        assert await found(ben, "tyres", side=Side.REQUEST) == []
-        assert await found(ben, '"tyres OR (') == []
-        await take_off(ann, other)
+        assert await search_ids(ben, "bremsflüssigkeit dot 4") == [lot]
+        assert await search_ids(ben, "4 DOT tin") == [lot]
+        assert await search_ids(ben, "may op") == [lot]
+        assert await search_ids(ben, "tyres", category="fluids") == []
+        assert await search_ids(ben, "tyres", category="cars") == [other]
+        assert await search_ids(ben, "tyres", gtin="04006381333931") == [other]
+        assert await search_ids(ben, "tyres", gtin="4012345678901") == []
+        assert await search_ids(ben, "tyres", own=True) == []
+        assert await search_ids(ann, "tyres", own=True) == [other]
+        assert await search_ids(ben, "tyres", side=Side.REQUEST) == []
+        assert await search_ids(ben, '"tyres OR (') == []
+        await close_listing(ann, other)
         await eventually(lambda: not ben.has_lot(other))
-        assert await found(ben, "tyres") == []
+        assert await search_ids(ben, "tyres") == []
 
 
 async def test_results_are_ranked_by_distance_and_relevance(
@@ -74,12 +74,12 @@ async def test_results_are_ranked_by_distance_and_relevance(
         far = await ann.list(name="Ladder", cell=f"{FARTHER:x}")
         near = await ann.list(name="Ladder", cell=f"{NEARBY:x}")
         aside = await ann.list(name="Paint", text="comes with a ladder", cell=f"{NEARBY:x}")
-        ranked = await found(ann, "ladder")
+        ranked = await search_ids(ann, "ladder")
         assert set(ranked) == {near, far, aside}
         assert ranked.index(near) == 0
         assert ranked.index(near) < ranked.index(aside)
         away = await ann.list(name="Ladder", cell=f"{cell_at(48.1, 11.6):x}")
-        assert away not in await found(ann, "ladder")
+        assert away not in await search_ids(ann, "ladder")
 
 
 async def test_the_nearest_listings_are_kept_when_too_many_match(
@@ -91,7 +91,7 @@ async def test_the_nearest_listings_are_kept_when_too_many_match(
         for at in range(4):
             await ann.list(name=f"Ladder {at}", cell=f"{FARTHER:x}")
         near = [await ann.list(name=f"Ladder {at}", cell=f"{NEARBY:x}") for at in range(3)]
-        assert set(await found(ann, "ladder")) == set(near)
+        assert set(await search_ids(ann, "ladder")) == set(near)
 
 
 async def test_an_erased_listing_is_removed_from_the_results_and_the_index_file(
@@ -100,10 +100,10 @@ async def test_an_erased_listing_is_removed_from_the_results_and_the_index_file(
     async with street(MemoryMaker(), tmp_path) as here:
         (ann,) = await here.settle("ann")
         lot = await ann.list(name="Unforgettable")
-        assert await found(ann, "unforgettable") == [lot]
+        assert await search_ids(ann, "unforgettable") == [lot]
         assert await ann.participant.chains.erase(lot)
-        assert await found(ann, "unforgettable") == []
-        for file in files_of(tmp_path):
+        assert await search_ids(ann, "unforgettable") == []
+        for file in index_files(tmp_path):
             assert b"forgettable" not in file.read_bytes()
 
 
@@ -111,9 +111,9 @@ async def test_a_stopped_node_has_closed_the_index_file(tmp_path: Path) -> None:
     async with street(MemoryMaker(), tmp_path) as here:
         (ann,) = await here.settle("ann")
         lot = await ann.list(name="Ladder")
-        assert await found(ann, "ladder") == [lot]
-        assert len(files_of(tmp_path)) > 1
-    assert [file.name for file in files_of(tmp_path)] == ["ann.words.db"]
+        assert await search_ids(ann, "ladder") == [lot]
+        assert len(index_files(tmp_path)) > 1
+    assert [file.name for file in index_files(tmp_path)] == ["ann.words.db"]
 
 
 async def test_a_stale_index_is_resynchronised_with_the_books(
@@ -123,13 +123,13 @@ async def test_a_stale_index_is_resynchronised_with_the_books(
         (ann,) = await here.settle("ann")
         kept = await ann.list(name="Ladder")
         closed = await ann.list(name="Ladder, sold")
-        assert set(await found(ann, "ladder")) == {kept, closed}
-        before = {file: file.read_bytes() for file in files_of(tmp_path)}
-        await take_off(ann, closed)
+        assert set(await search_ids(ann, "ladder")) == {kept, closed}
+        before = {file: file.read_bytes() for file in index_files(tmp_path)}
+        await close_listing(ann, closed)
         lots = [await ann.list(name=f"Ladder {at}") for at in range(3)]
         await ann.stop()
         # Simulate a crash that loses the most recent index writes.
-        for file in files_of(tmp_path):
+        for file in index_files(tmp_path):
             file.unlink()
         for file, raw in before.items():
             file.write_bytes(raw)
@@ -137,10 +137,10 @@ async def test_a_stale_index_is_resynchronised_with_the_books(
         market = ann.participant.market
         await eventually(lambda: market.is_whole)
         await market.words_in_step()
-        assert set(await found(ann, "ladder")) == {kept, *lots}
+        assert set(await search_ids(ann, "ladder")) == {kept, *lots}
 
 
-async def test_listings_beyond_the_pending_limit_are_indexed_from_the_ledger_later(
+async def test_listings_that_overflow_the_indexing_queue_are_indexed_from_the_ledger_later(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(search_module, "TEXT_PENDING_MAX", 2)
@@ -151,7 +151,7 @@ async def test_listings_beyond_the_pending_limit_are_indexed_from_the_ledger_lat
         drafts = [draft_of(each, HOME, ann.clock()) for each in listed]
         records = await ann.participant.say(drafts)
         await ann.participant.market.words_in_step()
-        assert set(await found(ann, "ladder")) == {record.entry.id for record in records}
+        assert set(await search_ids(ann, "ladder")) == {record.entry.id for record in records}
 
 
 async def test_a_search_does_not_wait_for_a_restored_market_to_be_fully_indexed(
@@ -178,14 +178,14 @@ async def test_a_corrupt_index_file_is_rebuilt_after_a_restart(tmp_path: Path) -
     async with street(MemoryMaker(), tmp_path) as here:
         (ann,) = await here.settle("ann")
         lot = await ann.list(name="Ladder")
-        assert await found(ann, "ladder") == [lot]
+        assert await search_ids(ann, "ladder") == [lot]
         await ann.stop()
-        for file in files_of(tmp_path):
+        for file in index_files(tmp_path):
             file.write_bytes(b"no database" * 1000)
         await ann.start()
         await eventually(lambda: ann.participant.market.is_whole)
         await ann.participant.market.words_in_step()
-        assert await found(ann, "ladder") == [lot]
+        assert await search_ids(ann, "ladder") == [lot]
 
 
 async def test_a_small_batch_of_index_writes_is_buffered_and_flushed_on_shutdown(
@@ -200,8 +200,8 @@ async def test_a_small_batch_of_index_writes_is_buffered_and_flushed_on_shutdown
     async with street(MemoryMaker(), tmp_path) as here:
         (ann,) = await here.settle("ann")
         first = await ann.list(name="Ladder")
-        await eventually(lambda: bool(files_of(tmp_path)))  # created by the first reconciliation
-        assert await found(ann, "ladder") == [first]
+        await eventually(lambda: bool(index_files(tmp_path)))  # created by the first reconciliation
+        assert await search_ids(ann, "ladder") == [first]
         lots = [await ann.list(name=f"Ladder {number}") for number in range(10)]
         assert indexed_ids() == first
     assert all(lot in indexed_ids() for lot in lots)

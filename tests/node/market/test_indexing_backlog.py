@@ -10,7 +10,8 @@ from passby.node.market.indexing_backlog import _COMMIT_SLICE, Backlog
 from passby.protocol.entry import Record
 
 
-async def test_a_large_commit_is_indexed_in_slices_before_the_context_manager_exits() -> None:
+async def test_a_large_commit_is_split_up_and_fully_indexed_when_the_block_exits() -> None:
+    """`Backlog.in_slices()` splits a commit above the size limit, and waits for it on exit."""
     shop, commit = Shop(), list[Record]()
     await shop.open()
     shop.node.chains.on_records(commit.extend)

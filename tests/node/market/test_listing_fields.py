@@ -48,7 +48,7 @@ MINUTES: Final = st.integers(1, 100_000).map(lambda number: 60 * number)
 NAMES: Final = st.sampled_from(["Jam", "Äpfel, rot", "VW Golf 2003-2009", "3 × Buch"])
 
 
-def some(values: st.SearchStrategy[Any]) -> st.SearchStrategy[Any]:
+def optional(values: st.SearchStrategy[Any]) -> st.SearchStrategy[Any]:
     return st.none() | values
 
 
@@ -61,35 +61,35 @@ SHARED: Final[dict[str, st.SearchStrategy[Any]]] = {
     ),
     "cell": CELLS,
     "minimum": st.integers(1, AMOUNT),
-    "gtin": some(st.sampled_from(["4006381333931", "96385074"])),
-    "brand": some(NAMES),
-    "condition": some(st.sampled_from(Condition)),
-    "window": some(LATER.map(lambda at_ms: Window(at_ms, at_ms + 7_200_000))),
-    "radius_m": some(st.integers(1, 50_000)),
-    "text": some(NAMES),
+    "gtin": optional(st.sampled_from(["4006381333931", "96385074"])),
+    "brand": optional(NAMES),
+    "condition": optional(st.sampled_from(Condition)),
+    "window": optional(LATER.map(lambda at_ms: Window(at_ms, at_ms + 7_200_000))),
+    "radius_m": optional(st.integers(1, 50_000)),
+    "text": optional(NAMES),
 }
 OFFERS: Final = st.builds(
     Offer,
     private_buyers=st.just(1),
     **SHARED,
     step=st.integers(1, AMOUNT),
-    best_before_ms=some(LATER),
+    best_before_ms=optional(LATER),
     pay=st.sampled_from([(), ("cash",), ("cash", "iban")]),
     fits=st.lists(NAMES, unique=True).map(tuple),
     swap=st.lists(st.builds(Swapped, st.just("food/eggs"), st.just(Unit.PIECE), MINUTES)).map(
         lambda wanted: tuple(wanted[:8])
     ),
-    lent_s=some(MINUTES),
-    deposit_minor=some(st.integers(1, 10**6)),
-    per_person=some(st.integers(1, AMOUNT)),
-    per_day=some(st.integers(1, AMOUNT)),
-    trusted_until_ms=some(LATER),
+    lent_s=optional(MINUTES),
+    deposit_minor=optional(st.integers(1, 10**6)),
+    per_person=optional(st.integers(1, AMOUNT)),
+    per_day=optional(st.integers(1, AMOUNT)),
+    trusted_until_ms=optional(LATER),
 )
 REQUESTS: Final = st.builds(
     Request,
     **SHARED,
     amount=st.just(AMOUNT),
-    needed_until_ms=some(LATER),
+    needed_until_ms=optional(LATER),
     margin_s=st.just(0) | MINUTES,
 )
 
@@ -112,20 +112,20 @@ def lots(draw: st.DrawFn) -> Offer | Request:
         said = msgspec.structs.replace(said, minimum=least, **shares)
         said = said if said.lent_s else msgspec.structs.replace(said, deposit_minor=None)
         if said.condition is Condition.USED:
-            said = msgspec.structs.replace(said, grade=draw(some(st.sampled_from(GRADES))))
+            said = msgspec.structs.replace(said, grade=draw(optional(st.sampled_from(GRADES))))
         text = with_deposit_note(said.text, said.deposit_minor, said.price.currency)
         said = msgspec.structs.replace(said, text=text)
     return said
 
 
-def listed(lot: dict[str, Any]) -> Offer | Request:
+def published_payload(lot: dict[str, Any]) -> Offer | Request:
     """Return the entry payload that a listing from the local API is published with."""
     draft = draft_of(read_listed(lot), HOME, NOW_MS, as_told)
     assert draft.payload is not None
     return decode_payload(draft.payload, Offer if draft.type == EntryType.OFFER else Request)
 
 
-def told(said: Offer | Request) -> dict[str, Any]:
+def normalised_fields(said: Offer | Request) -> dict[str, Any]:
     """Return a listing's normalised fields: 1 euro per 100 g equals 10 euro per kilogram."""
     price = said.price
     return msgspec.structs.asdict(said) | {"price": Fraction(price.minor, price.per_amount)}
@@ -140,7 +140,7 @@ def as_json(said: Offer | Request) -> dict[str, Any]:
 
 @given(lots())
 def test_relisting_preserves_every_field(said: Offer | Request) -> None:
-    assert listed(as_json(said)) == said
+    assert published_payload(as_json(said)) == said
 
 
 @pytest.mark.parametrize("form", ["csv", "jsonld"])
@@ -154,10 +154,13 @@ def test_export_and_import_preserve_every_field(form: str, said: Offer | Request
         path.write_text(text, encoding="utf-8")
         (row,) = read_file(path, ReadOptions(NOW_MS))
     assert isinstance(row, LotDraft), row
-    assert told(listed({"category": "goods", **lot_of(row)})) == told(said)
+    assert normalised_fields(
+        published_payload({"category": "goods", **lot_of(row)})
+    ) == normalised_fields(said)
 
 
-def test_the_list_of_exported_and_relisted_fields_accounts_for_every_api_listing_field() -> None:
+def test_every_api_listing_field_is_in_the_field_table_or_is_a_known_exception() -> None:
+    """`FIELDS` is the table of listing fields that relisting and export carry over."""
     apart = {"side", "name", "unit", "amount", "price"}
     places, kept = {"lat", "lon", "cell_res"}, {"lowest", "exported", "thing", "pictures"}
     told = {field.name for field in FIELDS}

@@ -35,15 +35,15 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
-def hiding(who: Household, crowd: int) -> LocationPrivacy:
+def location_privacy(who: Household, crowd: int) -> LocationPrivacy:
     node = who.participant
     return LocationPrivacy(node.market, node.web_of_trust, who.author, crowd, wide=False)
 
 
-def told(who: Household, crowd: int, **changes: object) -> int:
+def published_cell(who: Household, crowd: int, **changes: object) -> int:
     """Return the cell that a new listing by this household would publish."""
     listed = read_listed(BRAKE_FLUID | changes)
-    draft = draft_of(listed, who.home, who.clock(), hiding(who, crowd).cell)
+    draft = draft_of(listed, who.home, who.clock(), location_privacy(who, crowd).cell)
     assert draft.payload is not None
     cell = decode_payload(draft.payload, Offer).cell
     assert draft.facts[0] == topic_cell(cell)
@@ -54,25 +54,27 @@ async def test_a_listing_uses_a_coarser_cell_until_enough_neighbours_are_known(
     lane: Street,
 ) -> None:
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
-    assert told(ann, 1) == HOME
-    assert resolution_of(told(ann, 2)) == 5
+    assert published_cell(ann, 1) == HOME
+    assert resolution_of(published_cell(ann, 2)) == 5
     await ann.vouch(ben, cyd)
     lots = [await ben.list(), await cyd.list(cell=cell_text(parent_at(HOME, 7)))]
     await eventually(lambda: all(map(ann.has_lot, lots)))
     await eventually(lambda: ann.participant.web_of_trust.has(cyd.author))
-    assert told(ann, 2) == HOME, "ann and ben"
-    assert told(ann, 3) == parent_at(HOME, 7), "and cyd, who tells no more than that"
-    assert resolution_of(told(ann, 4)) == 5
-    found = hiding(ann, 3).told(HOME)
+    assert published_cell(ann, 2) == HOME, "ann and ben"
+    assert published_cell(ann, 3) == parent_at(HOME, 7), "and cyd, who tells no more than that"
+    assert resolution_of(published_cell(ann, 4)) == 5
+    found = location_privacy(ann, 3).told(HOME)
     assert found is not None
     assert "one level finer there are 2" in found.reason
 
 
 async def test_the_user_can_set_the_cell_resolution_per_listing(lane: Street) -> None:
     (ann,) = await lane.settle("ann")
-    assert told(ann, 9, cell_res=8) == HOME
-    assert told(ann, 1, cell_res=6) == parent_at(HOME, 6)
-    assert told(ann, 1, cell=cell_text(parent_at(HOME, 6)), cell_res=8) == parent_at(HOME, 6)
+    assert published_cell(ann, 9, cell_res=8) == HOME
+    assert published_cell(ann, 1, cell_res=6) == parent_at(HOME, 6)
+    assert published_cell(ann, 1, cell=cell_text(parent_at(HOME, 6)), cell_res=8) == parent_at(
+        HOME, 6
+    )
 
 
 async def test_sybil_listings_do_not_trick_a_node_into_publishing_a_more_precise_cell(
@@ -83,7 +85,7 @@ async def test_sybil_listings_do_not_trick_a_node_into_publishing_a_more_precise
     lots = [await sybil.list() for sybil in sybils]
     await eventually(lambda: all(map(ann.has_lot, lots)))
     assert len(ann.participant.market.offers.authors_within(HOME)) == 4
-    assert resolution_of(told(ann, 2)) == 5
+    assert resolution_of(published_cell(ann, 2)) == 5
 
 
 async def test_a_transport_offer_coarsens_its_destination_as_much_as_its_origin(
@@ -93,7 +95,7 @@ async def test_a_transport_offer_coarsens_its_destination_as_much_as_its_origin(
     listed = read_listed(
         BRAKE_FLUID | {"category": "carriage", "carry_to": cell_text(cell_at(52.35, 4.95))}
     )
-    draft = draft_of(listed, HOME, ann.clock(), hiding(ann, 2).cell)
+    draft = draft_of(listed, HOME, ann.clock(), location_privacy(ann, 2).cell)
     assert draft.payload is not None
     room = decode_payload(draft.payload, Offer)
     assert room.carriage is not None

@@ -26,7 +26,8 @@ PIECE: dict[str, Any] = {
 }
 
 
-async def test_a_saved_search_for_leiter_finds_a_peers_step_ladder_but_not_a_drill() -> None:
+async def test_a_saved_search_in_german_finds_an_english_listing_of_the_same_product_only() -> None:
+    """The search "Leiter" (ladder) matches a step ladder, but not a drill filed under ladders."""
     async with street(Libp2pMaker()) as lane:
         ann, ben = await lane.settle("ann", "ben")
         node = ben.participant
@@ -41,7 +42,7 @@ async def test_a_saved_search_for_leiter_finds_a_peers_step_ladder_but_not_a_dri
         assert [match.offer.id for match in wishes.matches(wish, 5)] == [ladder]
 
 
-async def found(market: Any, text: str) -> list[bytes]:
+async def search_ids(market: Any, text: str) -> list[bytes]:
     return [lot.id for lot, _ in await market.search(Side.OFFER, text, radius_m=3000, limit=9)]
 
 
@@ -51,7 +52,7 @@ async def test_a_search_matches_translations_plurals_related_names_and_typos(tex
         (ann,) = await lane.settle("ann")
         ladder = await ann.list(**PIECE, name="Ladder", category="other")
         await ann.list(**PIECE, name="Drill", category="other")
-        assert await found(ann.participant.market, text) == [ladder]
+        assert await search_ids(ann.participant.market, text) == [ladder]
 
 
 async def test_exact_matches_rank_first_and_similar_names_are_only_a_fallback() -> None:
@@ -61,12 +62,12 @@ async def test_exact_matches_rank_first_and_similar_names_are_only_a_fallback() 
         step = await ann.list(**PIECE, name="Step ladder", category="other")
         leiter = await ann.list(**PIECE, name="Leiter", category="other")
         jig = await ann.list(**PIECE, name="Zorgle jig", category="other")
-        assert await found(market, "Leiter") == [leiter, step]
-        assert await found(market, "zorgel") == [jig]
-        assert await found(market, "sofa") == []
+        assert await search_ids(market, "Leiter") == [leiter, step]
+        assert await search_ids(market, "zorgel") == [jig]
+        assert await search_ids(market, "sofa") == []
 
 
-async def test_a_corrected_category_is_learnt_locally() -> None:
+async def test_a_category_that_the_user_corrects_is_remembered_for_that_listing_name() -> None:
     async with street(MemoryMaker()) as lane:
         (ann,) = await lane.settle("ann")
         market = ann.participant.market

@@ -52,7 +52,7 @@ async def retract(node, lot):
     return await RetractionApi(node.participant).retract(lot.hex())
 
 
-async def erases(node, *lots):
+async def assert_erased(node, *lots):
     """Wait until the node has erased these listings, and assert that their payloads are gone."""
     await eventually(lambda: all(is_erased(node.participant.chains.reader, lot) for lot in lots))
     assert not any(record(node, lot).payload for lot in lots)
@@ -89,9 +89,9 @@ async def test_online_offline_and_new_peers_erase_every_version_of_a_retracted_l
     await ben.join(cy, late)
     for node in (ann, ben, cy, late):
         chains = node.participant.chains
-        await erases(node, first, *edits)
+        await assert_erased(node, first, *edits)
         await chains.admit(with_text, SignatureCheck.EACH)
-        await erases(node, first, *edits)
+        await assert_erased(node, first, *edits)
         assert record(node, other).payload
         assert not chains.reader.incomplete_entries(0, 10)
         assert not audit(chains.reader, lane.clock(), signatures=True).findings
@@ -110,17 +110,19 @@ async def test_trade_parties_retain_a_retracted_listing_even_on_a_newly_synced_d
     for node, author in ((ben, ann), (laptop, ann), (laptop, ben), (stranger, ann)):
         await catch_up(node, author)
     await trio.sleep(UNKNOWN_BUYER_WAIT_S + 60)
-    await erases(stranger, lot)
+    await assert_erased(stranger, lot)
     assert all(record(node, lot).payload for node in (ann, ben, laptop))
 
 
-async def test_erasing_a_reserved_listing_warns_and_can_be_repeated_later(autojump_clock, lane):
+async def test_erasing_a_reserved_listing_warns_and_succeeds_once_the_trade_is_cancelled(
+    autojump_clock, lane
+):
     ann, ben, cy = await lane.settle("ann", "ben", "cy")
     lot, trade = await reserve(ann, ben)
     assert "reserved" in await erase_own_listing(ann.participant, record(ann, lot))
     await ann.participant.trading.trade_service.cancel(trade)
     assert await erase_own_listing(ann.participant, record(ann, lot)) is None
-    await erases(cy, lot)
+    await assert_erased(cy, lot)
     length = len(chain_of(ann))
     await erase_own_listing(ann.participant, record(ann, lot))
     assert len(chain_of(ann)) == length
@@ -131,21 +133,23 @@ async def test_erasing_an_earlier_version_leaves_the_listing_open(autojump_clock
     first = await ann.list(text=SECRET)
     newest = await ann.participant.own_offers.change(first, {"text": "Ask me"})
     assert newest.hex()[:12] in await erase_own_listing(ann.participant, record(ann, first))
-    await erases(ben, first)
+    await assert_erased(ben, first)
     assert ben.has_lot(newest)
     assert ben.participant.own_offers.newest(first) == newest
     with pytest.raises(RefusedError, match="your listings"):
         await retract(ben, newest)
 
 
-async def test_a_request_along_a_route_is_retracted_in_every_cell(autojump_clock, lane):
+async def test_retracting_one_copy_of_a_route_request_erases_its_copies_in_other_map_cells(
+    autojump_clock, lane
+):
     ann, now_ms = await lane.open("ann"), lane.clock()
     window = {"from_ms": now_ms, "until_ms": now_ms + 3_600_000}
     request = read_listed(BRAKE_FLUID | {"side": "request", "radius_m": 0, "window": window})
     drafts = [draft_of(request, at, now_ms, lambda cell: parent_at(cell, 5)) for at in (HOME, AWAY)]
     copies = [copy.entry.id for copy in await ann.participant.append_drafts(drafts)]
     await retract(ann, copies[0])
-    await erases(ann, *copies)
+    await assert_erased(ann, *copies)
 
 
 async def test_peers_honour_the_retraction_of_a_lost_devices_listing_once_it_is_revoked(
@@ -161,7 +165,7 @@ async def test_peers_honour_the_retraction_of_a_lost_devices_listing_once_it_is_
     await catch_up(ben, lost)
     assert record(ben, lot).payload
     await ben.participant.chains.add_statement(revocation)
-    await erases(ben, lot)
+    await assert_erased(ben, lot)
 
 
 async def test_node_leave_preserves_agreed_trades_and_erases_open_offers_only_if_asked(
@@ -173,7 +177,7 @@ async def test_node_leave_preserves_agreed_trades_and_erases_open_offers_only_if
     api = RetractionApi(ann.participant)
     assert (await api.leave())["offers_kept"] == 2
     assert (await api.leave(erase_offers=True))["offers_kept"] == 1
-    await erases(ben, offer)
+    await assert_erased(ben, offer)
     assert ben.has_lot(reserved)
     assert ann.trade(purchase).state is TradeState.CONFIRMED
 
@@ -199,7 +203,7 @@ async def test_retracted_text_received_in_bulk_is_erased_from_disk_and_stays_so_
         await chains.take(intake)
         assert intake.places is not None
         await chains.catch_up(intake)
-        await erases(ben, *lots)
+        await assert_erased(ben, *lots)
         await chains.repair(ann.author)
         await chains.forget([ann.author])
         await chains.admit(records, SignatureCheck.EACH)
@@ -229,7 +233,9 @@ async def test_an_erasure_that_is_interrupted_after_the_commit_resumes_at_the_ne
         await eventually(lambda: not files_with(tmp_path, SECRET))
 
 
-async def test_a_quote_for_a_lost_devices_erased_offer_is_not_listed(autojump_clock, lane):
+async def test_a_quote_is_hidden_once_its_offer_from_a_lost_device_is_retracted(
+    autojump_clock, lane
+):
     lost, ben = await lane.settle("lost", "ben")
     new = await lane.open("new", of=lost)
     lot, request = await lost.list(), await ben.list(side="request")
@@ -245,7 +251,7 @@ async def test_a_quote_for_a_lost_devices_erased_offer_is_not_listed(autojump_cl
     assert (await RetractionApi(new.participant).leave())["offers_kept"] == 1
     await retract(new, lot)
     await catch_up(ben, new)
-    await erases(ben, lot)
+    await assert_erased(ben, lot)
     assert MessagesApi(ben.participant).quotes()["quotes"] == []
 
 
@@ -271,11 +277,13 @@ async def test_messages_about_two_versions_of_a_retracted_listing_stay_in_one_th
         await catch_up(ben, ann)
         await threads.ask(version.hex(), text)
     await retract(ann, first)
-    await erases(ben, version)
+    await assert_erased(ben, version)
     assert [thread["lot"] for thread in threads.all()["threads"]] == [first.hex()]
 
 
-async def test_erasing_a_locally_erased_listing_warns_of_its_other_versions(autojump_clock, lane):
+async def test_retracting_a_listing_already_erased_locally_warns_that_other_versions_may_remain(
+    autojump_clock, lane
+):
     ann = await lane.open("ann")
     version = await ann.participant.own_offers.change(await ann.list(), {"text": "new"})
     await ann.participant.chains.erase(version)

@@ -44,7 +44,7 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
-def keeping(who: Household, path: Path, *served: Household) -> BackupKeeper:
+def host_backups(who: Household, path: Path, *served: Household) -> BackupKeeper:
     """Make a household host backups for others, as its daemon does."""
     node = who.participant
     node.mailbox_server.serve(MailboxUsers("named", tuple(one.author.hex() for one in served)))
@@ -54,16 +54,16 @@ def keeping(who: Household, path: Path, *served: Household) -> BackupKeeper:
     )
 
 
-def word(who: Household, data: bytes = DATA, made_at_ms: int = 1_000) -> KeepBackup:
+def signed_request(who: Household, data: bytes = DATA, made_at_ms: int = 1_000) -> KeepBackup:
     """Return the signed request to store `data` as this user's backup."""
     return KeepBackup.sign(who.certificate, who.key, made_at_ms, data)
 
 
-async def leave(
+async def upload(
     who: Household, keeper: Household, data: bytes = DATA, made_at_ms: int = 1_000
 ) -> KeepStatus:
     """Upload a backup from `who` to `keeper`, and return the response status."""
-    label = word(who, data, made_at_ms)
+    label = signed_request(who, data, made_at_ms)
     return await leave_backup(who.network, keeper.network.peer_id, label, data)
 
 
@@ -78,29 +78,29 @@ async def test_the_newest_backup_is_stored_only_for_users_that_the_host_serves(
 ) -> None:
     async with street(maker()) as here:
         ann, ben, hal = await here.settle("ann", "ben", "hal")
-        keeper = keeping(hal, tmp_path / "kept", ann)
+        keeper = host_backups(hal, tmp_path / "kept", ann)
         assert await fetch(ann, hal) is None
-        assert await leave(ann, hal) is KeepStatus.KEPT
-        assert await leave(ben, hal) is KeepStatus.NOT_SERVED
+        assert await upload(ann, hal) is KeepStatus.KEPT
+        assert await upload(ben, hal) is KeepStatus.NOT_SERVED
         assert await fetch(ann, hal) == DATA
         assert await fetch(ben, hal) is None
         # An older or replayed backup does not replace it.
-        assert await leave(ann, hal) is KeepStatus.NOT_NOW
-        assert await leave(ann, hal, b"newer", 2_000) is KeepStatus.KEPT
-        assert await leave(ann, hal, b"older", 1_500) is KeepStatus.NOT_NOW
+        assert await upload(ann, hal) is KeepStatus.NOT_NOW
+        assert await upload(ann, hal, b"newer", 2_000) is KeepStatus.KEPT
+        assert await upload(ann, hal, b"older", 1_500) is KeepStatus.NOT_NOW
         assert await fetch(ann, hal) == b"newer"
         assert [held.size for held in keeper.store.all()] == [len(b"newer")]
         assert BackupStore(tmp_path / "kept", hal.clock).all() == keeper.store.all()
 
 
 @pytest.mark.parametrize("maker", MAKERS)
-async def test_asking_a_node_without_the_backup_protocol_incurs_no_penalty(
+async def test_uploading_to_a_node_without_the_backup_protocol_fails_without_a_penalty(
     maker: type[Maker],
 ) -> None:
     async with street(maker()) as here:
         ann, old = await here.settle("ann", "old")
         with pytest.raises(RemoteError) as caught:
-            await leave(ann, old)
+            await upload(ann, old)
         assert (caught.value.code, caught.value.penalty) == (Code.VERSION, 0)
         assert old.network.peers()[ann.network.peer_id].score == 0
 
@@ -109,23 +109,23 @@ async def test_a_backup_that_is_too_large_is_refused_before_it_is_sent(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, hal = await lane.settle("ann", "hal")
-    keeper = keeping(hal, tmp_path / "kept", ann)
-    assert await leave(ann, hal) is KeepStatus.KEPT
+    keeper = host_backups(hal, tmp_path / "kept", ann)
+    assert await upload(ann, hal) is KeepStatus.KEPT
     large = bytes(KEPT_BACKUP_MAX + 1)
-    asked = word(ann, large, 2_000).encode()
+    asked = signed_request(ann, large, 2_000).encode()
     # Only the request is sent, and the host responds to it.
     request = encode_uvarint(len(asked)) + asked
     answer = await ask(ann.network, hal.network.peer_id, BACKUP_PROTOCOL, request, 1)
     assert answer == bytes([KeepStatus.TOO_LARGE])
-    assert await leave(ann, hal, large, 2_000) is KeepStatus.TOO_LARGE
+    assert await upload(ann, hal, large, 2_000) is KeepStatus.TOO_LARGE
     assert await fetch(ann, hal) == DATA
     assert len(keeper.store.all()) == 1
 
 
 async def test_a_stranger_cannot_fetch_another_users_backup(lane: Street, tmp_path: Path) -> None:
     ann, eve, hal = await lane.settle("ann", "eve", "hal")
-    keeping(hal, tmp_path / "kept", ann)
-    assert await leave(ann, hal) is KeepStatus.KEPT
+    host_backups(hal, tmp_path / "kept", ann)
+    assert await upload(ann, hal) is KeepStatus.KEPT
     stream = await eve.network.open_stream(hal.network.peer_id, BACKUP_PROTOCOL)
     asked = FetchBackup(ann.root.public).encode()
     await stream.send_all(encode_uvarint(len(asked)) + asked)
@@ -143,9 +143,9 @@ async def test_data_that_does_not_match_the_signature_is_not_stored(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, hal = await lane.settle("ann", "hal")
-    keeper = keeping(hal, tmp_path / "kept", ann)
+    keeper = host_backups(hal, tmp_path / "kept", ann)
     with pytest.raises(RemoteError):
-        await leave_backup(ann.network, hal.network.peer_id, word(ann), DATA[::-1])
+        await leave_backup(ann.network, hal.network.peer_id, signed_request(ann), DATA[::-1])
     assert keeper.store.all() == []
 
 
@@ -200,8 +200,8 @@ async def test_a_daily_backup_goes_to_the_users_other_device_and_to_one_neighbou
     phone = await lane.open("phone", of=ann)
     await phone.join(ann)
     for one in (ben, hal):
-        keeping(one, tmp_path / one.name, ann)
-    keeping(phone, tmp_path / "phone")
+        host_backups(one, tmp_path / one.name, ann)
+    host_backups(phone, tmp_path / "phone")
     await ann.vouch(ben, hal)
     made: list[int] = []
 
@@ -241,11 +241,11 @@ async def test_a_daily_backup_goes_to_the_users_other_device_and_to_one_neighbou
     assert daily.lacks_things
 
 
-async def test_a_full_backup_host_gets_a_smaller_backup_and_local_damage_pauses_uploads(
+async def test_a_smaller_backup_is_sent_to_a_full_host_and_none_while_local_data_is_damaged(
     lane, tmp_path, monkeypatch
 ):
     ann, hal = await lane.settle("ann", "hal")
-    keeper, node, obstacles = keeping(hal, tmp_path / "kept", ann), ann.participant, [""]
+    keeper, node, obstacles = host_backups(hal, tmp_path / "kept", ann), ann.participant, [""]
     monkeypatch.setattr(backup_host, "BACKUPS_BYTES_MAX", 2**20)
     await node.web_of_trust.vouch(hal.author, stands=True)
     await eventually(lambda: node.web_of_trust.has(hal.author))

@@ -22,7 +22,7 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
-def share_a_person(*devices: Household) -> None:
+def link_as_own_devices(*devices: Household) -> None:
     """Make these nodes accept each other's remote commands, as devices of one user do."""
     keys = [device.participant.chains.author for device in devices]
     for device, own in zip(devices, keys, strict=True):
@@ -37,7 +37,7 @@ async def test_a_command_runs_once_even_if_its_response_is_lost(
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
-    share_a_person(ann, ben)
+    link_as_own_devices(ann, ben)
     done: list[str] = []
 
     async def act(path: str, _body: bytes) -> tuple[int, bytes]:
@@ -65,7 +65,7 @@ async def test_a_waiting_caller_gets_the_result_of_its_command(lane: Street) -> 
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
-    share_a_person(ann, ben)
+    link_as_own_devices(ann, ben)
 
     async def act(_path: str, _body: bytes) -> tuple[int, bytes]:
         return 200, b"{}"
@@ -78,13 +78,13 @@ async def test_a_waiting_caller_gets_the_result_of_its_command(lane: Street) -> 
     assert done.status == 200
 
 
-async def test_commands_about_one_listing_are_exempt_from_the_message_limit(
+async def test_remote_commands_are_exempt_from_the_per_listing_message_limit(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
-    share_a_person(ann, ben)
+    link_as_own_devices(ann, ben)
     monkeypatch.setattr(message_filter, "TALK_ABOUT_MAX", 1)
 
     async def act(_path: str, _body: bytes) -> tuple[int, bytes]:
@@ -103,7 +103,7 @@ async def test_a_remote_command_is_answered_even_if_the_senders_key_arrives_afte
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
-    share_a_person(ann, ben)
+    link_as_own_devices(ann, ben)
     held = ann.participant.chains.reader.record_at
     begun = trio.Event()
 
@@ -136,7 +136,7 @@ async def test_a_command_interrupted_by_a_crash_is_not_applied_twice(
     await ann.join(ben)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
-    share_a_person(ann, ben)
+    link_as_own_devices(ann, ben)
     begun: list[str] = []
 
     async def crash(path: str, _body: bytes) -> tuple[int, bytes]:
@@ -155,7 +155,7 @@ async def test_a_command_interrupted_by_a_crash_is_not_applied_twice(
         return 200, b"{}"
 
     await ann.restart(ben)
-    share_a_person(ann, ben)
+    link_as_own_devices(ann, ben)
     ann.participant.device_rpc.serve(act)
     await eventually(lambda: ben.participant.device_rpc.outcome(order.id))
     said = ben.participant.device_rpc.outcome(order.id)

@@ -112,8 +112,10 @@ async def test_messages_pass_through_neighbours_in_both_directions(
     assert not any(list(neighbour.participant.messenger.every()) for neighbour in neighbours)
 
 
-async def test_a_newcomer_whose_chain_the_seller_lacks_gets_a_reply(lane, monkeypatch):
-    # An older sender includes only its key.
+async def test_a_seller_can_reply_to_a_newcomer_without_having_the_newcomers_chain(
+    lane, monkeypatch
+):
+    # Imitate an older sender, whose message includes its key but not its first ledger entries.
     monkeypatch.setattr("passby.node.messages._introduction.first_entries", lambda *_: None)
     seller, _, far = await _row(lane, 3)
     newcomer = await lane.open("newcomer")
@@ -176,7 +178,7 @@ async def test_a_deferred_message_does_not_block_the_next_message_across_two_for
     messenger.send(ann.author, MessageKind.PLACE, trade, MessageText("No. 4"))
     await eventually(lambda: _states(ben, trade) == ["sent"])
     await trio.sleep(60)
-    assert delays == [None, "deferred"]  # the address was delivered, then the delay began
+    assert delays == [None, "deferred"]  # the address was delivered before any delay was reported
 
 
 async def test_a_peer_posing_as_the_recipient_cannot_acknowledge_or_block_a_message(

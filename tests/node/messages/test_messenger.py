@@ -57,7 +57,7 @@ async def confirmed(ann: Household, ben: Household) -> bytes:
     return trade
 
 
-def heard(who: Household, about: bytes, kind: MessageKind = MessageKind.SAY) -> list[str]:
+def received_texts(who: Household, about: bytes, kind: MessageKind = MessageKind.SAY) -> list[str]:
     found = (m for m in who.participant.messenger.heard(kind) if m.about == about)
     return [message.body.text for message in found if isinstance(message.body, MessageText)]
 
@@ -71,7 +71,7 @@ async def test_a_message_about_a_trade_reaches_only_the_other_party(lane: Street
     trade = await proposed(ann, ben)
     await eventually(lambda: cem.trade(trade) is not None)
     await MessagesApi(ben.participant).say(trade, "Is it still sealed?")
-    await eventually(lambda: heard(ann, trade) == ["Is it still sealed?"])
+    await eventually(lambda: received_texts(ann, trade) == ["Is it still sealed?"])
     await eventually(lambda: states(ben, trade) == ["sent"])
     assert cem.participant.messenger.about(trade) == []
     with pytest.raises(RefusedError, match="not involved"):
@@ -96,7 +96,7 @@ async def test_a_message_to_an_offline_peer_survives_a_restart_and_arrives_once(
     await eventually(lambda: states(ben, trade) == ["sent"])
     (message,) = (held.message for held in ben.participant.messenger.about(trade))
     assert ann.participant.messenger._accept_message(message) is Status.TAKEN
-    assert heard(ann, trade) == ["Tomorrow at six?"]
+    assert received_texts(ann, trade) == ["Tomorrow at six?"]
     assert (tmp_path / "ben.json").stat().st_mode & 0o077 == 0
 
 
@@ -112,7 +112,9 @@ async def test_address_and_bank_details_are_sent_only_once_the_trade_is_confirme
     assert ann.participant.messenger.about(trade) == []
     await ann.participant.trading.trade_service.accept(trade)
     await ben.sees(trade, TradeState.CONFIRMED)
-    await eventually(lambda: heard(ben, trade, MessageKind.PLACE) == ["Lindengracht 12, bell 3"])
+    await eventually(
+        lambda: received_texts(ben, trade, MessageKind.PLACE) == ["Lindengracht 12, bell 3"]
+    )
     talking, confirmed = (
         MessagesApi(ben.participant),
         ben.participant.trading.trade_service.trade(trade),
@@ -145,11 +147,11 @@ async def test_a_peer_that_cannot_decrypt_a_message_cannot_acknowledge_it(
     eve = await lane.open("eve")
     stolen: list[bytes] = []
 
-    async def pretend(stream) -> None:  # type: ignore[no-untyped-def]  # as a peer would
+    async def fake_ack(stream) -> None:  # type: ignore[no-untyped-def]  # as a peer would
         stolen.append(await stream.receive_some())
         await stream.send_all(bytes([17, Status.TAKEN]) + bytes(16))
 
-    eve.network.handle(TALK_PROTOCOL, pretend)
+    eve.network.handle(TALK_PROTOCOL, fake_ack)
     await ben.join(eve)
     await MessagesApi(ben.participant).say(trade, "Psst")
     await eventually(lambda: len(stolen) > 0)
@@ -157,7 +159,7 @@ async def test_a_peer_that_cannot_decrypt_a_message_cannot_acknowledge_it(
     await ann.start()
     await ann.join(ben)
     await eventually(lambda: states(ben, trade) == ["sent"])
-    assert heard(ann, trade) == ["Psst"]
+    assert received_texts(ann, trade) == ["Psst"]
 
 
 async def test_a_message_addressed_to_someone_else_is_refused(lane: Street) -> None:
@@ -178,7 +180,7 @@ async def test_messages_from_outsiders_stale_messages_and_floods_are_not_stored(
     trade = await proposed(ann, ben)
     await eventually(lambda: eve.trade(trade) is not None)
 
-    def from_(who: Household, at_ms: int, number: int = 0) -> Status:
+    def deliver_from(who: Household, at_ms: int, number: int = 0) -> Status:
         said = MessageText(f"word {number}")
         receipt = number.to_bytes(16, "big")
         key = who.participant.identity.key
@@ -186,10 +188,10 @@ async def test_messages_from_outsiders_stale_messages_and_floods_are_not_stored(
         return ann.participant.messenger._accept_message(message)
 
     now_ms = ann.clock()
-    assert from_(eve, now_ms) is Status.NOT_NOW
-    assert from_(ben, now_ms - TALK_FOR_S * 1000 - 1) is Status.REFUSED
-    assert from_(ben, now_ms + 3_600_000) is Status.NOT_NOW
-    answers = [from_(ben, now_ms, number) for number in range(TALK_ABOUT_MAX + 3)]
+    assert deliver_from(eve, now_ms) is Status.NOT_NOW
+    assert deliver_from(ben, now_ms - TALK_FOR_S * 1000 - 1) is Status.REFUSED
+    assert deliver_from(ben, now_ms + 3_600_000) is Status.NOT_NOW
+    answers = [deliver_from(ben, now_ms, number) for number in range(TALK_ABOUT_MAX + 3)]
     assert answers == [Status.TAKEN] * TALK_ABOUT_MAX + [Status.REFUSED] * 3
     assert len(ann.participant.messenger.about(trade)) == TALK_ABOUT_MAX
 
@@ -212,7 +214,7 @@ async def test_a_flooding_stranger_does_not_block_other_senders(lane: Street) ->
     assert bids == [loud.public] * (TALK_STRANGERS_MAX - 1) + [quiet.public]
 
 
-def kept_words(by: SigningKey, number: int, at_ms: int) -> Message:
+def chat_message(by: SigningKey, number: int, at_ms: int) -> Message:
     """Return a signed chat message whose subject id is derived from `number`."""
     about = number.to_bytes(32, "big")
     return compose(
@@ -224,11 +226,11 @@ def test_a_flooding_sender_evicts_only_its_own_messages(monkeypatch: pytest.Monk
     monkeypatch.setattr(message_store, "TALK_HELD_MAX", 20)
     ann, eve = SigningKey(b"a" * 32), SigningKey(b"e" * 32)
     kept = message_store.MessageStore(None)
-    ours = [kept_words(ann, number, number) for number in range(3)]
+    ours = [chat_message(ann, number, number) for number in range(3)]
     for message in ours:
         kept.keep(message, "waiting")
     for number in range(60):
-        kept.keep(kept_words(eve, number, 1_000 + number), "in")
+        kept.keep(chat_message(eve, number, 1_000 + number), "in")
     held = [each.message for each in kept]
     assert held[:3] == ours
     assert [message.at_ms for message in held[3:]] == list(range(1_060 - len(held[3:]), 1_060))
@@ -241,7 +243,7 @@ async def test_messages_are_saved_once_a_full_disk_has_space_again(
     monkeypatch.setattr(message_store, "TALK_HELD_MAX", 2)
     ann = SigningKey(b"a" * 32)
     kept = message_store.MessageStore(tmp_path / "talk.json")
-    first, second, third = (kept_words(ann, number, number) for number in range(3))
+    first, second, third = (chat_message(ann, number, number) for number in range(3))
     for message in (first, second):
         kept.keep(message, "waiting")
     await kept.save()
@@ -295,9 +297,9 @@ async def test_saving_does_not_block_the_node_and_a_message_is_saved_before_it_i
 async def test_saved_messages_and_deletions_survive_a_restart(tmp_path):
     ann, path = SigningKey(b"a" * 32), with_database(tmp_path) / "talk.json"
     kept = message_store.MessageStore(path)
-    kept.keep(kept_words(ann, 0, 0), "waiting")
+    kept.keep(chat_message(ann, 0, 0), "waiting")
     for number in range(2, 100):
-        kept.keep(kept_words(ann, number, number), "in")
+        kept.keep(chat_message(ann, number, number), "in")
         kept.drop(each for each in kept if each.message.at_ms == number - 1)
         await kept.save()
     again = message_store.MessageStore(path)
@@ -310,19 +312,19 @@ async def test_a_truncated_last_line_in_the_message_file_loses_only_that_message
     ann, path = SigningKey(b"a" * 32), tmp_path / "talk.json"
     kept = message_store.MessageStore(path)
     for number in range(2):
-        kept.keep(kept_words(ann, number, number), "in")
+        kept.keep(chat_message(ann, number, number), "in")
     await kept.save()
     path.write_bytes(path.read_bytes()[:-20])
     again = message_store.MessageStore(path)
     assert [each.message.at_ms for each in again] == [0]
-    again.keep(kept_words(ann, 2, 2), "in")
+    again.keep(chat_message(ann, 2, 2), "in")
     await again.save()
     assert [each.message.at_ms for each in message_store.MessageStore(path)] == [0, 2]
 
 
 def test_messages_in_the_file_of_an_older_version_are_still_read(tmp_path: Path) -> None:
     ann, path = SigningKey(b"a" * 32), tmp_path / "talk.json"
-    words = kept_words(ann, 1, 1)
+    words = chat_message(ann, 1, 1)
     PrivateFile(path, tuple[MessageLine, ...], ()).write((MessageLine(words.raw, "waiting"),))
     assert [each.message for each in message_store.MessageStore(path)] == [words]
 

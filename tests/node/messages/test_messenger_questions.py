@@ -26,25 +26,25 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
-def talks(who: Household) -> ThreadsApi:
+def threads_api(who: Household) -> ThreadsApi:
     return ThreadsApi(who.participant, MessagesApi(who.participant))
 
 
-def listed(who: Household, words: str | None = None) -> list[Json]:
-    found: list[Json] = talks(who).all(words, 50)["threads"]
+def list_threads(who: Household, words: str | None = None) -> list[Json]:
+    found: list[Json] = threads_api(who).all(words, 50)["threads"]
     return found
 
 
 def texts(who: Household) -> list[str]:
-    (thread,) = listed(who)
-    return [said["text"] for said in talks(who).one(thread["id"])["messages"]]
+    (thread,) = list_threads(who)
+    return [said["text"] for said in threads_api(who).one(thread["id"])["messages"]]
 
 
-async def asked(ann: Household, ben: Household, text: str) -> bytes:
+async def list_and_ask(ann: Household, ben: Household, text: str) -> bytes:
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
-    await talks(ben).ask(lot.hex(), text)
-    await eventually(lambda: len(listed(ann)) == 1)
+    await threads_api(ben).ask(lot.hex(), text)
+    await eventually(lambda: len(list_threads(ann)) == 1)
     return lot
 
 
@@ -52,18 +52,18 @@ async def test_a_chat_about_a_listing_stays_one_thread_through_an_edit_and_a_tra
     lane: Street,
 ) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
-    lot = await asked(ann, ben, "Is it still there?")
-    (thread,) = listed(ann)
+    lot = await list_and_ask(ann, ben, "Is it still there?")
+    (thread,) = list_threads(ann)
     assert (thread["name"], thread["other_name"], thread["unread"]) == (
         "Brake fluid DOT 4",
         "ben",
         1,
     )
     assert thread["own"]
-    assert thread["id"] != listed(ben)[0]["id"]  # the thread id depends on the other party
-    read = await talks(ann).read(thread["id"])
-    assert read["unread"] == listed(ann)[0]["unread"] == 0
-    await talks(ann).say(thread["id"], "Yes")
+    assert thread["id"] != list_threads(ben)[0]["id"]  # the thread id depends on the other party
+    read = await threads_api(ann).read(thread["id"])
+    assert read["unread"] == list_threads(ann)[0]["unread"] == 0
+    await threads_api(ann).say(thread["id"], "Yes")
     await eventually(lambda: texts(ben) == ["Is it still there?", "Yes"])
     # The offer is edited and then requested, but the thread stays the same.
     newest = await ann.participant.own_offers.change(lot, {"name": "Brake fluid"})
@@ -72,7 +72,7 @@ async def test_a_chat_about_a_listing_stays_one_thread_through_an_edit_and_a_tra
     await ann.sees(trade.id, TradeState.PROPOSED)
     await MessagesApi(ben.participant).say(trade.id, "Then I take half of it")
     await eventually(lambda: len(texts(ann)) == 3)
-    (thread,) = listed(ann)
+    (thread,) = list_threads(ann)
     assert (thread["name"], thread["trade"]) == ("Brake fluid", trade.id.hex())
     assert thread["lot"] == lot.hex()
     assert cem.participant.messenger.about(lot) == []
@@ -82,12 +82,12 @@ async def test_unread_messages_stay_unread_after_a_restart(lane: Street, tmp_pat
     ann, ben = await lane.settle("ann", "ben")
     ann.private = PrivateData(tmp_path / "ann.json")
     await ann.restart(ben)
-    await asked(ann, ben, "How wide is it?")
+    await list_and_ask(ann, ben, "How wide is it?")
     await ann.restart(ben)
-    assert listed(ann)[0]["unread"] == 1
-    await talks(ann).read(listed(ann)[0]["id"])
+    assert list_threads(ann)[0]["unread"] == 1
+    await threads_api(ann).read(list_threads(ann)[0]["id"])
     await ann.restart(ben)
-    assert listed(ann)[0]["unread"] == 0
+    assert list_threads(ann)[0]["unread"] == 0
 
 
 async def test_a_question_to_an_offline_seller_arrives_when_it_is_back_online(lane: Street) -> None:
@@ -95,18 +95,18 @@ async def test_a_question_to_an_offline_seller_arrives_when_it_is_back_online(la
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     await ann.stop()
-    asked = await talks(ben).ask(lot.hex(), "Tomorrow?")
+    asked = await threads_api(ben).ask(lot.hex(), "Tomorrow?")
     assert asked["last"]["state"] == "waiting"
     await ann.start()
     await ann.join(ben)
-    await eventually(lambda: [one["unread"] for one in listed(ann)] == [1])
+    await eventually(lambda: [one["unread"] for one in list_threads(ann)] == [1])
 
 
 async def test_a_strangers_unanswered_questions_are_limited(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    lot = await asked(ann, ben, "0")
+    lot = await list_and_ask(ann, ben, "0")
     for number in range(1, QUESTIONS_WAITING_MAX + 1):
-        await talks(ben).ask(lot.hex(), str(number))
+        await threads_api(ben).ask(lot.hex(), str(number))
     await eventually(lambda: len(texts(ann)) == QUESTIONS_WAITING_MAX)
     await eventually(
         lambda: (
@@ -114,7 +114,7 @@ async def test_a_strangers_unanswered_questions_are_limited(lane: Street) -> Non
             == QUESTIONS_WAITING_MAX
         )
     )
-    await talks(ann).say(listed(ann)[0]["id"], "One after the other")
+    await threads_api(ann).say(list_threads(ann)[0]["id"], "One after the other")
     ben.participant.messenger.look()
     await eventually(lambda: len(texts(ann)) == QUESTIONS_WAITING_MAX + 2)
 
@@ -127,18 +127,18 @@ async def test_a_seller_cannot_start_a_chat_about_its_own_listing(lane: Street) 
     await eventually(
         lambda: [held.state for held in ann.participant.messenger.about(lot)] == ["refused"]
     )
-    assert listed(ben) == []
+    assert list_threads(ben) == []
     with pytest.raises(RefusedError, match="your own"):
-        await talks(ann).ask(lot.hex(), "Is it?")
+        await threads_api(ann).ask(lot.hex(), "Is it?")
 
 
 async def test_messages_from_a_blocked_neighbour_are_dropped(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    lot = await asked(ann, ben, "Hello?")
+    lot = await list_and_ask(ann, ben, "Hello?")
     root = ben.root.public.hex()
-    assert talks(ann).all(None, 50)["unread"] == 1
+    assert threads_api(ann).all(None, 50)["unread"] == 1
     assert ann.participant.network.gate.blocked.add(Block("person", root, 1, ben.name))
-    assert talks(ann).all(None, 50)["unread"] == listed(ann)[0]["unread"] == 0
+    assert threads_api(ann).all(None, 50)["unread"] == list_threads(ann)[0]["unread"] == 0
     key = ben.participant.identity.key
     # Even if relayed by someone else, since a blocked neighbour cannot connect directly.
     said = compose(

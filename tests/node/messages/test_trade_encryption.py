@@ -32,7 +32,7 @@ async def proposal(ann: Household, ben: Household, text: str | None) -> bytes:
     return trade.id
 
 
-def held(household: Household, entry_id: bytes) -> Record:
+def stored_record(household: Household, entry_id: bytes) -> Record:
     record = household.participant.chains.reader.record(entry_id)
     assert record is not None
     return record
@@ -47,8 +47,8 @@ async def test_a_proposals_note_is_readable_by_both_parties_and_nobody_else(
     trade = await proposal(ann, ben, WORDS)
     await eventually(lambda: eve.participant.chains.reader.record(trade) is not None)
     for party in (ann, ben):
-        assert party.participant.trading.trade_service.words(held(party, trade)) == WORDS
-    seen = held(eve, trade)
+        assert party.participant.trading.trade_service.words(stored_record(party, trade)) == WORDS
+    seen = stored_record(eve, trade)
     assert eve.participant.trading.trade_service.words(seen) is None
     assert seen.payload is not None
     assert b"dog" not in seen.payload
@@ -75,7 +75,9 @@ async def test_a_trade_note_is_refused_if_the_recipients_encryption_key_is_unkno
     await ben.join(ann)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
-    genesis = held(ben, ben.participant.chains.reader.run(ann.author, 1, 1, 10**6)[0].entry.id)
+    genesis = stored_record(
+        ben, ben.participant.chains.reader.run(ann.author, 1, 1, 10**6)[0].entry.id
+    )
     await ben.participant.chains.erase(genesis.entry.id)
     with pytest.raises(RefusedError, match="hasn't published an encryption key"):
         await ben.participant.trading.trade_service.propose(lot, 473, text=WORDS)
@@ -84,7 +86,7 @@ async def test_a_trade_note_is_refused_if_the_recipients_encryption_key_is_unkno
     ).state is TradeState.PROPOSED
 
 
-async def test_the_genesis_payload_contains_the_public_encryption_key() -> None:
+async def test_the_payload_of_a_chains_first_entry_contains_the_public_encryption_key() -> None:
     assert encode_payload(Genesis("Ann", box=b"b" * 32)) == (
         b"\x82\xa3box\xc4 " + b"b" * 32 + b"\xa4name\xa3Ann"
     )
@@ -100,18 +102,18 @@ async def test_an_erased_listing_leaves_the_order_book_and_is_not_stored_or_serv
     chains = ben.participant.chains
     assert await chains.erase(lot)
     assert not ben.has_lot(lot)
-    assert held(ben, lot).payload is None
+    assert stored_record(ben, lot).payload is None
     assert 2 in chains.reader.erased(ann.author)
     # It is neither accepted from a peer that resends it nor served to one that requests it.
-    whole = held(ann, lot)
+    whole = stored_record(ann, lot)
     assert whole.payload is not None
     await chains.admit([whole], SignatureCheck.EACH)
-    assert held(ben, lot).payload is None
+    assert stored_record(ben, lot).payload is None
     assert not ben.has_lot(lot)
     eve = await lane.open("eve")
     await eve.join(ben)
     await eventually(lambda: eve.participant.chains.reader.record(lot) is not None)
-    assert held(eve, lot).payload is None
+    assert stored_record(eve, lot).payload is None
     assert eve.participant.chains.reader.erased(ann.author) == frozenset()
     assert not await chains.erase(b"x" * 32)
 

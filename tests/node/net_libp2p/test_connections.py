@@ -94,7 +94,7 @@ async def test_a_peer_that_never_identifies_itself_is_dropped(
         await eventually(lambda: ann.link_since(mute.peer_id) is None)
 
 
-async def test_only_neighbours_learn_the_version_and_the_passby_protocols(
+async def test_only_passby_peers_learn_the_version_and_the_passby_protocols(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(peer_versions, "_own_agent", "passby")
@@ -164,7 +164,7 @@ async def test_an_inbound_non_passby_peer_is_dropped_unless_it_has_a_relay_reser
         assert ann.relay_use().peers == (client.peer_id,)
 
 
-async def test_a_neighbour_cannot_escape_a_penalty_by_disconnecting() -> None:
+async def test_a_peer_cannot_escape_a_penalty_by_disconnecting() -> None:
     ann, ben = passby_node(1), passby_node(2)
     has_read = trio.Event()
 

@@ -28,7 +28,7 @@ pytestmark = pytest.mark.slow
 
 
 @asynccontextmanager
-async def called(
+async def relayed_connection(
     *, listens: bool = True
 ) -> AsyncIterator[tuple[Libp2pNetwork, Libp2pNetwork, Libp2pNetwork]]:
     """Yield a relay, a node with a reservation there, and a node that dialled it by the relay."""
@@ -56,7 +56,7 @@ def is_direct(one: Libp2pNetwork, other: Libp2pNetwork) -> bool:
 
 
 async def test_a_direct_connection_takes_over_without_a_disconnect_event() -> None:
-    async with called() as (relay, callee, caller):
+    async with relayed_connection() as (relay, callee, caller):
         await callee.subscribe(TOPIC)
         await caller.subscribe(TOPIC)
         await eventually(lambda: is_direct(caller, callee) and is_direct(callee, caller))
@@ -80,7 +80,7 @@ async def test_a_direct_connection_takes_over_without_a_disconnect_event() -> No
 
 
 async def test_a_node_without_a_listener_has_no_observed_address_for_hole_punching() -> None:
-    async with called(listens=False) as (relay, callee, caller):
+    async with relayed_connection(listens=False) as (relay, callee, caller):
         assert await caller._puncher.seen.own(relay.peer_id) is None
         assert await callee._puncher.seen.own(relay.peer_id) is not None
         assert await callee._puncher.seen.of(caller.peer_id, relay.peer_id) is None
@@ -95,14 +95,14 @@ async def test_hole_punching_does_not_dial_a_false_address_claimed_by_the_peer(
     door = elsewhere[0].socket.getsockname()
     dialled = []
 
-    async with called() as (_relay, callee, caller):
+    async with relayed_connection() as (_relay, callee, caller):
         dial = caller._puncher.port.dial
 
-        async def noted(target: SeenAddress, *, speaks_first: bool) -> object:
+        async def recording_dial(target: SeenAddress, *, speaks_first: bool) -> object:
             dialled.append((str(target.ip), target.port))
             return await dial(target, speaks_first=speaks_first)
 
-        monkeypatch.setattr(caller._puncher.port, "dial", noted)
+        monkeypatch.setattr(caller._puncher.port, "dial", recording_dial)
         stream = await callee.open_stream(caller.peer_id, DCUTR)
         line = RelayStream(stream)
         named = SeenAddress(ip_address(door[0]), door[1])
@@ -121,7 +121,7 @@ async def test_a_circuit_is_replaced_before_its_byte_limit_without_a_disconnect_
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("passby.node.net_libp2p.relay_service.RELAY_CIRCUIT_BYTES", 300_000)
-    async with called(listens=False) as (_relay, callee, caller):
+    async with relayed_connection(listens=False) as (_relay, callee, caller):
         (first,) = caller._connections(callee.peer_id)
         stream = await caller.open_stream(callee.peer_id, ECHO)
         for _ in range(24):  # over three quarters of what the circuit may carry
@@ -149,7 +149,7 @@ async def test_repeated_hole_punch_requests_cause_only_a_few_address_queries_to_
         await stream.receive_some()
         await stream.send_all(b"\x00")
 
-    async with called() as (relay, callee, caller):
+    async with relayed_connection() as (relay, callee, caller):
         relay.handle(SEEN_PROTOCOL, answer_nothing)
         for _ in range(STREAMS_PER_PEER_MAX // 2):
             with suppress(RemoteError):
@@ -161,7 +161,7 @@ async def test_repeated_hole_punch_requests_cause_only_a_few_address_queries_to_
 
 @pytest.mark.usefixtures("no_punching")
 async def test_concurrent_address_lookups_stay_within_the_relays_stream_limit() -> None:
-    async with called() as (relay, callee, caller):
+    async with relayed_connection() as (relay, callee, caller):
         async with trio.open_nursery() as nursery:
             for _ in range(2 * STREAMS_PER_PEER_MAX):
                 nursery.start_soon(caller.puncher.seen.of, callee.peer_id, relay.peer_id)
@@ -178,7 +178,7 @@ async def test_a_blocked_address_ends_the_hole_punch_without_logging_an_error(
         await trio.lowlevel.checkpoint()
         return blocked
 
-    async with called() as (_relay, callee, caller):
+    async with relayed_connection() as (_relay, callee, caller):
         monkeypatch.setattr(caller.puncher.seen, "of", observed)
         monkeypatch.setattr(caller.gate.blocked, "has_address", lambda ip: ip == blocked.ip)
         messages = RelayStream(await callee.open_stream(caller.peer_id, DCUTR))
@@ -196,7 +196,7 @@ async def test_dialling_a_peer_back_for_a_hole_punch_does_not_make_it_an_outboun
     *, is_own_choice: bool
 ) -> None:
     """A peer must not gain outbound status by calling in, as outbound peers are trusted more."""
-    async with called() as (_relay, callee, caller):
+    async with relayed_connection() as (_relay, callee, caller):
         await eventually(lambda: caller.peer_id in callee.peers())
         (address,) = caller.addresses()
         if is_own_choice:
@@ -225,7 +225,7 @@ async def test_a_gossip_stream_that_is_still_opening_moves_to_the_direct_connect
         return stream
 
     monkeypatch.setattr(GuardedHost, "new_stream", open_slowly)
-    async with called() as (relay, callee, caller):
+    async with relayed_connection() as (relay, callee, caller):
         await eventually(lambda: len(waiting) == 2)
         await callee._dial(caller.addresses()[0])
         await eventually(lambda: all(circuit.superseded.is_set() for circuit in waiting))

@@ -127,7 +127,7 @@ async def test_shutdown_disconnects_every_peer() -> None:
     others = [Libp2pNetwork(sha256(b"%d" % n).digest(), []) for n in range(12)]
     stop = trio.Event()
 
-    async def live(network: Libp2pNetwork, task_status: trio.TaskStatus[None]) -> None:
+    async def run_network(network: Libp2pNetwork, task_status: trio.TaskStatus[None]) -> None:
         async with network.run():
             task_status.started()
             await stop.wait()
@@ -135,7 +135,7 @@ async def test_shutdown_disconnects_every_peer() -> None:
     async with trio.open_nursery() as nursery:
         async with hub.run():
             for other in others:
-                await nursery.start(live, other)
+                await nursery.start(run_network, other)
                 await other.connect(hub.addresses()[0])
             await eventually(lambda: len(hub.peers()) == len(others))
         for other in others:

@@ -41,7 +41,9 @@ async def test_an_identify_message_sent_in_two_parts_is_merged() -> None:
 
 
 @pytest.mark.parametrize("data", [b"", b"\x05ab", b"\x81\x40", b"\xff\xff\xff", b"\x00" * 11])
-async def test_an_empty_truncated_or_oversized_message_is_an_unpenalised_error(data: bytes) -> None:
+async def test_an_empty_truncated_or_oversized_message_raises_an_error_without_a_penalty(
+    data: bytes,
+) -> None:
     with pytest.raises(RemoteError) as error:
         await read_info(_trickle(data))
     assert error.value.penalty == 0

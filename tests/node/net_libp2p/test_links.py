@@ -51,7 +51,7 @@ def test_near_the_connection_limit_non_passby_peers_are_dropped_with_relays_last
     assert _surplus(others | _links("neighbour", room), 100, "server1")[2:] == ["server1"]
 
 
-def test_unidentified_peers_cannot_take_every_slot_and_the_newest_are_spared() -> None:
+def test_the_oldest_unidentified_peer_is_dropped_if_such_peers_fill_the_connection_slots() -> None:
     room = CONNECTIONS_MAX - CONNECTIONS_HEADROOM
     assert _surplus(_links("unidentified", room + 1)) == ["unidentified1"]
     assert _surplus(_links("neighbour", room) | _links("unidentified", 2)) == []

@@ -132,7 +132,7 @@ def test_an_unchanged_peer_record_is_verified_once(monkeypatch: pytest.MonkeyPat
     assert verify.call_count == 2
 
 
-def test_the_outbound_queue_holds_a_burst() -> None:
+def test_the_outbound_gossip_queue_accepts_messages_up_to_the_patched_limit() -> None:
     queue = stock_pubsub.RpcQueue()
     assert sum(queue.push(rpc_pb2.RPC()) for _ in range(1000)) == patches.GOSSIP_QUEUE_MAX
     assert queue.max_message_size < limits.GOSSIP_RPC_MAX

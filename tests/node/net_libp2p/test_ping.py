@@ -18,7 +18,7 @@ async def _ping(stream: Stream, number: int = 0) -> None:
     assert await stream.receive_some() == payload
 
 
-async def test_a_third_stream_from_one_peer_is_reset() -> None:
+async def test_a_third_concurrent_ping_stream_from_one_peer_is_reset() -> None:
     ann, stock = passby_node(1), StockPeer()
     async with ann.run(), stock.run():
         await stock.dial(ann)

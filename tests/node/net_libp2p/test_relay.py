@@ -129,11 +129,11 @@ async def test_a_circuit_is_dialled_again_when_the_relay_comes_back() -> None:
 
 
 @pytest.mark.slow
-async def test_a_peer_is_removed_when_this_node_closes_its_circuit() -> None:
+async def test_a_relayed_peer_leaves_the_peer_list_when_this_node_closes_the_circuit() -> None:
     async with relayed() as (_relay, hidden, other):
         await other.connect(hidden.addresses()[0])
         (connection,) = other._connections(hidden.peer_id)
-        # Close it as happens after an unanswered ping.
+        # Close the connection in the same way as after an unanswered ping.
         await connection.muxed_conn.secured_conn.close()
         await eventually(lambda: hidden.peer_id not in other.peers())
 
@@ -165,18 +165,18 @@ async def test_a_relay_cannot_connect_a_dialler_to_an_impostor() -> None:
             await eventually(impostor.addresses)
             call = relay._relay.service._call
 
-            async def swapped(source: PeerId, target: PeerId) -> RelayStream | None:
+            async def misroute(source: PeerId, target: PeerId) -> RelayStream | None:
                 assert target == hidden.peer_id
                 return await call(source, impostor.peer_id)
 
-            relay._relay.service._call = swapped  # type: ignore[method-assign]  # the relay lies
+            relay._relay.service._call = misroute  # type: ignore[method-assign]  # the relay lies
             with pytest.raises(LocalError):
                 await other.connect(hidden.addresses()[0])
             assert hidden.peer_id not in other.peers()
             assert impostor.peer_id not in other.peers()
 
 
-async def test_circuits_of_one_source_are_bounded_and_end_with_its_connection() -> None:
+async def test_a_relay_limits_a_peers_circuits_and_closes_them_when_it_disconnects() -> None:
     async with relayed() as (relay, hidden, other):
         await other.connect(relay.addresses()[0])
         lines = []
@@ -235,14 +235,14 @@ async def test_a_malformed_relay_response_leaks_no_stream() -> None:
     relay, other = new("relay"), new("other", listens=False)
     gone = trio.Event()
 
-    async def nonsense(stream: Stream) -> None:
+    async def send_garbage(stream: Stream) -> None:
         await stream.send_all(b"\x02\xff\xff")
         with suppress(RemoteError):
             while await stream.receive_some():
                 pass
         gone.set()
 
-    relay.handle(HOP, nonsense)
+    relay.handle(HOP, send_garbage)
     async with up(relay, other):
         hidden = Libp2pNetwork(sha256(b"hidden").digest(), [])
         with pytest.raises(LocalError, match=r"Could not use .* as a relay"):

@@ -133,7 +133,7 @@ async def test_a_burst_of_gossip_does_not_break_the_circuit() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_source_sending", [True, False])
-async def test_a_long_upload_does_not_starve_a_download_in_the_same_direction(
+async def test_a_long_upload_does_not_starve_another_stream_from_the_same_sender(
     *, is_source_sending: bool
 ) -> None:
     uploaded = 0

@@ -110,7 +110,7 @@ def _terminating_tls(folder: Path, days: float = 90):
         ("/dns/example.com/wss/http-path/a%0D%0Ab", 443, "example.com", "/a%0D%0Ab"),
     ],
 )
-def test_addresses_are_read_as_in_the_specification(
+def test_a_websocket_multiaddr_is_parsed_into_port_host_header_and_path(
     multiaddr: str, port: int, host_header: str, path: str
 ) -> None:
     address = websocket_address(multiaddr)
@@ -253,7 +253,9 @@ async def test_behind_a_trusted_proxy_a_ban_applies_to_the_clients_subnet_only()
     ],
     ids=["plain HTTP", "not HTTP", "endless header", "bad host"],
 )
-async def test_a_bad_request_is_closed_and_the_listener_goes_on(data: bytes, monkeypatch) -> None:
+async def test_a_bad_request_is_closed_and_the_listener_keeps_accepting_connections(
+    data: bytes, monkeypatch
+) -> None:
     # Without the timeout, only the check under test can close the connection.
     monkeypatch.setattr("passby.node.net_libp2p.websocket_listener.UPGRADE_S", float("inf"))
     hub, ann = _hub(), _client()

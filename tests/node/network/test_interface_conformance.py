@@ -53,7 +53,7 @@ async def pair(maker: Maker) -> AsyncIterator[tuple[Network, Network]]:
         yield a, b
 
 
-def told(network: Network) -> list[NetEvent]:
+def pop_events(network: Network) -> list[NetEvent]:
     """Remove and return the network's pending connection events."""
     events: list[NetEvent] = []
     while True:
@@ -71,10 +71,10 @@ async def test_connect_returns_the_peer_and_both_ends_know_each_other(maker: Mak
         await eventually(lambda: a.peer_id in b.peers())
         assert a.peers()[b.peer_id].outbound
         assert not b.peers()[a.peer_id].outbound
-        assert told(a) == [PeerConnected(b.peer_id, address, outbound=True)]
-        assert told(b) == [PeerConnected(a.peer_id, None, outbound=False)]
+        assert pop_events(a) == [PeerConnected(b.peer_id, address, outbound=True)]
+        assert pop_events(b) == [PeerConnected(a.peer_id, None, outbound=False)]
         assert await a.connect(address) == b.peer_id
-        assert told(a) == []
+        assert pop_events(a) == []
 
 
 async def test_an_invalid_address_is_a_usage_error(maker: Maker) -> None:
@@ -139,7 +139,7 @@ async def test_writes_of_two_tasks_do_not_interleave(maker: Maker) -> None:
         assert got[0] in (b"x" * size + b"y" * size, b"y" * size + b"x" * size)
 
 
-async def test_a_read_returns_at_most_what_was_asked_for(maker: Maker) -> None:
+async def test_a_read_returns_at_most_the_requested_number_of_bytes(maker: Maker) -> None:
     async with pair(maker) as (a, b):
         stream = await a.open_stream(b.peer_id, ECHO)
         await stream.send_all(b"0123456789")
@@ -213,12 +213,12 @@ async def test_a_write_cancelled_halfway_resets_only_its_own_stream(maker: Maker
     a, b = maker.node("a"), maker.node("b")
     begun, never = trio.Event(), trio.Event()
 
-    async def deaf(stream: Stream) -> None:
+    async def stop_reading(stream: Stream) -> None:
         await stream.receive_some()
         begun.set()
         await never.wait()
 
-    b.handle("/passby/test-deaf/1", deaf)
+    b.handle("/passby/test-deaf/1", stop_reading)
     b.handle(ECHO, echo)
     async with running(a, b):
         await a.connect(b.addresses()[0])
@@ -261,15 +261,15 @@ async def test_opening_a_stream_after_shutdown_raises_gone(
 
 async def test_a_disconnect_is_seen_at_both_ends_and_ends_the_streams(maker: Maker) -> None:
     async with pair(maker) as (a, b):
-        told(a), told(b)
+        pop_events(a), pop_events(b)
         stream = await a.open_stream(b.peer_id, ECHO)
         await a.disconnect(b.peer_id)
         await eventually(lambda: not a.peers() and not b.peers())
         with pytest.raises(RemoteError) as caught:
             await stream.receive_some()
         assert caught.value.code is Code.GONE
-        assert told(a) == [PeerDisconnected(b.peer_id)]
-        assert told(b) == [PeerDisconnected(a.peer_id)]
+        assert pop_events(a) == [PeerDisconnected(b.peer_id)]
+        assert pop_events(b) == [PeerDisconnected(a.peer_id)]
 
 
 @pytest.mark.slow
@@ -283,7 +283,7 @@ async def test_a_peer_that_returns_on_its_port_is_redialled(maker: Maker) -> Non
         async with running(maker.again(address)):
             await eventually(lambda: b.peer_id in a.peers())
         await eventually(lambda: not a.peers())
-        kinds = [type(event) for event in told(a)]
+        kinds = [type(event) for event in pop_events(a)]
         assert kinds == [PeerConnected, PeerDisconnected] * 2
 
 
@@ -411,11 +411,11 @@ async def test_an_exception_in_a_handler_resets_only_its_stream(
     async def broken(_: Stream) -> None:
         raise ZeroDivisionError("a bug")
 
-    async def angry(_: Stream) -> None:
+    async def raise_remote_error(_: Stream) -> None:
         raise RemoteError(Code.MALFORMED, "nonsense", penalty=7)
 
     b.handle("/passby/test-broken/1", broken)
-    b.handle("/passby/test-angry/1", angry)
+    b.handle("/passby/test-angry/1", raise_remote_error)
     b.handle(ECHO, echo)
     async with running(a, b):
         await a.connect(b.addresses()[0])
@@ -517,7 +517,10 @@ async def test_shutdown_with_open_streams_and_running_handlers_is_clean(maker: M
                 assert await stream.receive_some() == b"hello"
             with pytest.raises(RemoteError):
                 await stream.receive_some()
-    assert told(b)[-1:] in ([PeerDisconnected(a.peer_id)], [PeerConnected(a.peer_id, None, False)])
+    assert pop_events(b)[-1:] in (
+        [PeerDisconnected(a.peer_id)],
+        [PeerConnected(a.peer_id, None, False)],
+    )
 
 
 async def test_an_exception_in_the_run_block_propagates_unchanged(maker: Maker) -> None:

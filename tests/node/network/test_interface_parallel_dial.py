@@ -20,7 +20,7 @@ RELAYED = "/ip4/80.0.0.1/tcp/4411/p2p/friend/p2p-circuit/p2p/ann"
 DIAL_S = 10
 
 
-class Line:
+class FakeNetwork:
     """A fake network in which each address connects after a given delay, or never."""
 
     def __init__(self, **after_s: float) -> None:
@@ -45,7 +45,7 @@ class Line:
         return "ann"
 
 
-async def connect(line: Line, *addresses: str) -> tuple[str, float]:
+async def connect(line: FakeNetwork, *addresses: str) -> tuple[str, float]:
     """Return the address that connected, and the elapsed seconds."""
     began_s = trio.current_time()
     _, where = await connect_first(cast(Network, line), addresses)
@@ -54,7 +54,7 @@ async def connect(line: Line, *addresses: str) -> tuple[str, float]:
 
 async def test_a_dead_address_does_not_block_the_next_one(autojump_clock: MockClock) -> None:
     del autojump_clock
-    line = Line(**{HOME: 0.05, OUTSIDE: 0.05})
+    line = FakeNetwork(**{HOME: 0.05, OUTSIDE: 0.05})
     assert await connect(line, DEAD, HOME, OUTSIDE) == (HOME, pytest.approx(0.3))
     assert line.asked == [DEAD, HOME]
 
@@ -63,7 +63,7 @@ async def test_the_preferred_address_gets_a_head_start_in_a_parallel_dial(
     autojump_clock: MockClock,
 ) -> None:
     del autojump_clock
-    line = Line(**{HOME: 0.01, OUTSIDE: 0.2})
+    line = FakeNetwork(**{HOME: 0.01, OUTSIDE: 0.2})
     assert (await connect(line, OUTSIDE, HOME))[0] == OUTSIDE
 
 
@@ -71,7 +71,7 @@ async def test_a_relay_is_used_only_if_no_direct_address_connects(
     autojump_clock: MockClock,
 ) -> None:
     del autojump_clock
-    line = Line(**{OUTSIDE: 0.5, RELAYED: 0.1})
+    line = FakeNetwork(**{OUTSIDE: 0.5, RELAYED: 0.1})
     assert (await connect(line, OUTSIDE, RELAYED))[0] == OUTSIDE
     where, after_s = await connect(line, DEAD, RELAYED)
     assert where == RELAYED
@@ -81,15 +81,16 @@ async def test_a_relay_is_used_only_if_no_direct_address_connects(
 async def test_the_error_reports_that_every_address_failed(autojump_clock: MockClock) -> None:
     del autojump_clock
     with pytest.raises(LocalError, match="Tried 3 addresses, and none worked"):
-        await connect(Line(), DEAD, HOME, RELAYED)
+        await connect(FakeNetwork(), DEAD, HOME, RELAYED)
 
 
-async def test_an_avoided_peer_is_dialled_only_on_request_and_is_not_used_as_a_relay() -> None:
+async def test_a_community_node_the_user_has_left_is_dialled_only_on_request() -> None:
+    """It is not used as a relay to reach other peers either."""
     direct, through = (
         "/ip4/192.0.2.1/tcp/1/p2p/hub",
         "/ip4/192.0.2.1/tcp/1/p2p/hub/p2p-circuit/p2p/ann",
     )
-    line = Line(**{direct: 0, through: 0})
+    line = FakeNetwork(**{direct: 0, through: 0})
     line.gate.avoided = frozenset({"hub"})
     for address in (direct, through):
         with pytest.raises(LocalError, match="You have left"):

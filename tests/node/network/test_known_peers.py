@@ -31,7 +31,7 @@ from passby.node.network.peer_selection import (
 )
 
 
-def at(ip: str, peer: str) -> str:
+def multiaddr(ip: str, peer: str) -> str:
     return f"/ip4/{ip}/tcp/4411/p2p/{peer}"
 
 
@@ -39,9 +39,9 @@ def test_reached_peers_and_anchors_survive_a_restart_but_advertised_ones_do_not(
     tmp_path: Path,
 ) -> None:
     known = KnownPeers(tmp_path / "known.json")
-    known.reached("a", at("192.0.2.1", "a"), 1000)
-    known.reached("b", at("198.51.100.1", "b"), 2000)
-    known.tell("c", [at("203.0.113.1", "c")], "liar")
+    known.reached("a", multiaddr("192.0.2.1", "a"), 1000)
+    known.reached("b", multiaddr("198.51.100.1", "b"), 2000)
+    known.tell("c", [multiaddr("203.0.113.1", "c")], "liar")
     found = known.get("a")
     assert found is not None
     known.set_anchors([found])
@@ -54,50 +54,50 @@ def test_reached_peers_and_anchors_survive_a_restart_but_advertised_ones_do_not(
 def test_the_address_book_limits_how_many_peers_one_source_can_advertise() -> None:
     known = KnownPeers()
     for n in range(1000):
-        known.tell(f"invented {n}", [at("192.0.2.1", f"{n}")], "liar")
+        known.tell(f"invented {n}", [multiaddr("192.0.2.1", f"{n}")], "liar")
     assert known.count == KNOWN_PER_TELLER_MAX
-    assert known.tell("real", [at("203.0.113.1", "real")], "honest")
+    assert known.tell("real", [multiaddr("203.0.113.1", "real")], "honest")
 
 
 @pytest.mark.slow
 def test_advertised_peers_are_evicted_but_reached_ones_are_not() -> None:
     known = KnownPeers()
-    known.reached("friend", at("192.0.2.1", "friend"), 1)
+    known.reached("friend", multiaddr("192.0.2.1", "friend"), 1)
     for n in range(2 * KNOWN_MAX):
-        known.tell(f"p{n}", [at("203.0.113.1", f"p{n}")], f"teller {n // 10}")
+        known.tell(f"p{n}", [multiaddr("203.0.113.1", f"p{n}")], f"teller {n // 10}")
     assert known.count == KNOWN_MAX
     assert known.get("friend") is not None
-    known.tell("friend", [at("203.0.113.66", "friend")], "liar")
+    known.tell("friend", [multiaddr("203.0.113.66", "friend")], "liar")
     found = known.get("friend")
     assert found is not None
-    assert found.addresses == (at("192.0.2.1", "friend"),)
+    assert found.addresses == (multiaddr("192.0.2.1", "friend"),)
 
 
 def test_third_party_claims_do_not_displace_a_reached_or_self_reported_address() -> None:
     known = KnownPeers()
-    lies = [at(f"203.0.113.{n}", "p") for n in range(3 * KNOWN_ADDRESSES_MAX)]
-    known.reached("reached", at("192.0.2.1", "reached"), 1)
+    lies = [multiaddr(f"203.0.113.{n}", "p") for n in range(3 * KNOWN_ADDRESSES_MAX)]
+    known.reached("reached", multiaddr("192.0.2.1", "reached"), 1)
     known.failed("reached", 0.0)  # briefly offline
-    known.tell("own word", [at("198.51.100.9", "own word")], "friend")
-    known.tell("own word", [at("192.0.2.2", "own word")], "own word")
+    known.tell("own word", [multiaddr("198.51.100.9", "own word")], "friend")
+    known.tell("own word", [multiaddr("192.0.2.2", "own word")], "own word")
     for lie in lies:
         for peer in ("reached", "own word"):
             known.tell(peer, [lie], "liar")
     for peer, first in (("reached", "192.0.2.1"), ("own word", "192.0.2.2")):
         found = known.get(peer)
         assert found is not None
-        assert found.addresses[0] == at(first, peer)
+        assert found.addresses[0] == multiaddr(first, peer)
         assert len(found.addresses) <= KNOWN_ADDRESSES_MAX
     # A peer that has moved reports its new address itself.
-    known.tell("own word", [at("198.51.100.3", "own word")], "own word")
+    known.tell("own word", [multiaddr("198.51.100.3", "own word")], "own word")
     moved = known.get("own word")
     assert moved is not None
-    assert moved.addresses[0] == at("198.51.100.3", "own word")
+    assert moved.addresses[0] == multiaddr("198.51.100.3", "own word")
 
 
 def test_failed_dials_back_off_with_jitter_until_the_peer_is_forgotten() -> None:
     known = KnownPeers(dice=random.Random(1))
-    known.tell("p", [at("192.0.2.1", "p")], "t")
+    known.tell("p", [multiaddr("192.0.2.1", "p")], "t")
     found = known.get("p")
     assert found is not None
     for tries in range(1, SEEK_TRIES_MAX):
@@ -114,9 +114,9 @@ def test_failed_dials_back_off_with_jitter_until_the_peer_is_forgotten() -> None
 def test_advertised_peers_from_one_subnet_evict_only_each_other() -> None:
     known = KnownPeers()
     for n in range(100):
-        known.tell(f"honest {n}", [at(f"198.51.{n}.1", f"honest {n}")], f"friend {n}")
+        known.tell(f"honest {n}", [multiaddr(f"198.51.{n}.1", f"honest {n}")], f"friend {n}")
     for n in range(KNOWN_MAX + 200):
-        known.tell(f"liar {n}", [at(f"203.0.113.{n % 250}", f"liar {n}")], f"liar {n}")
+        known.tell(f"liar {n}", [multiaddr(f"203.0.113.{n % 250}", f"liar {n}")], f"liar {n}")
     assert known.count == KNOWN_MAX
     assert all(known.get(f"honest {n}") is not None for n in range(100))
 
@@ -131,16 +131,16 @@ def test_relayed_peers_are_grouped_by_their_relay() -> None:
 def test_a_peer_in_a_new_subnet_is_always_dialled_before_one_in_a_connected_subnet(
     roll: float,
 ) -> None:
-    crowd = [KnownPeer(f"x{n}", (at(f"192.0.2.{n}", f"x{n}"),)) for n in range(50)]
-    other = KnownPeer("other", (at("203.0.113.1", "other"),))
+    crowd = [KnownPeer(f"x{n}", (multiaddr(f"192.0.2.{n}", f"x{n}"),)) for n in range(50)]
+    other = KnownPeer("other", (multiaddr("203.0.113.1", "other"),))
     assert next_to_dial([*crowd, other], {"192.0.2.0/24"}, roll) is other
     assert next_to_dial(crowd, {"192.0.2.0/24"}, roll) in crowd
     assert next_to_dial([], (), roll) is None
 
 
 def test_each_subnet_is_equally_likely_to_be_dialled_however_many_peers_it_has() -> None:
-    crowd = [KnownPeer(f"x{n}", (at(f"192.0.2.{n}", f"x{n}"),)) for n in range(99)]
-    other = KnownPeer("other", (at("203.0.113.1", "other"),))
+    crowd = [KnownPeer(f"x{n}", (multiaddr(f"192.0.2.{n}", f"x{n}"),)) for n in range(99)]
+    other = KnownPeer("other", (multiaddr("203.0.113.1", "other"),))
     found = [next_to_dial([*crowd, other], (), roll / 100) for roll in range(100)]
     assert found.count(other) == 50
 
@@ -155,13 +155,13 @@ def test_subnets_within_one_ipv6_provider_prefix_form_one_group() -> None:
     assert choose_eviction(here) == "liar 98"
 
 
-def guests(count: int, subnet: str, since_s: float) -> list[ConnectedPeer]:
+def connected_peers(count: int, subnet: str, since_s: float) -> list[ConnectedPeer]:
     return [ConnectedPeer(f"{subnet} {n}", subnet, since_s + n) for n in range(count)]
 
 
-def test_a_flood_from_one_subnet_evicts_its_own_connections() -> None:
+def test_a_connection_flood_from_one_subnet_evicts_only_peers_of_that_subnet() -> None:
     here = [ConnectedPeer(f"n{n}", f"net {n}", float(n)) for n in range(10)]
-    flood = guests(90, "flood", 100.0)
+    flood = connected_peers(90, "flood", 100.0)
     for _ in range(80):
         leaving = choose_eviction([*here, *flood])
         assert leaving == flood.pop().peer
@@ -172,7 +172,7 @@ def test_a_flood_from_one_subnet_evicts_its_own_connections() -> None:
 
 
 def test_protected_peers_are_never_evicted_even_if_no_other_is_left() -> None:
-    crowd = guests(3, "net", 0.0)
+    crowd = connected_peers(3, "net", 0.0)
     assert choose_eviction(crowd, [one.peer for one in crowd]) is None
     assert choose_eviction(crowd, [crowd[2].peer]) == crowd[1].peer
     assert choose_eviction([]) is None
@@ -195,7 +195,7 @@ def test_contact_times_are_saved_hourly_and_new_addresses_at_once(tmp_path: Path
     known = KnownPeers(tmp_path / "known.json")
 
     def saved_minute(ip: str, minute: int) -> int:
-        known.reached("a", at(ip, "a"), minute * 60_000)
+        known.reached("a", multiaddr(ip, "a"), minute * 60_000)
         known.set_anchors(known.candidates((), 0))
         known.save()
         return KnownPeers(tmp_path / "known.json").anchors[0].reached_ms // 60_000

@@ -37,13 +37,13 @@ def key_of(name: str) -> SigningKey:
     return SigningKey(sha256(name.encode()).digest())
 
 
-def at(ip: str, key: SigningKey) -> str:
+def multiaddr(ip: str, key: SigningKey) -> str:
     return f"/ip4/{ip}/tcp/4411/p2p/{peer_id_of(key.public)}"
 
 
 async def test_past_peers_and_their_signed_records_survive_a_restart(tmp_path: Path) -> None:
     ann = key_of("ann")
-    peer, record = peer_id_of(ann.public), PeerRecord.issue(ann, at("192.0.2.1", ann), T0)
+    peer, record = peer_id_of(ann.public), PeerRecord.issue(ann, multiaddr("192.0.2.1", ann), T0)
     past = PastNeighbours(tmp_path / "neighbours.json")
     past.says(peer, [record.address], [record], T0)
     past.seen(peer, T0 + 5, ann.public)
@@ -83,7 +83,7 @@ def test_only_a_newer_signed_record_of_a_past_peer_is_accepted() -> None:
     past, ann, liar = PastNeighbours(), key_of("ann"), key_of("liar")
     peer = peer_id_of(ann.public)
     old, new, next_year = (
-        PeerRecord.issue(ann, at(ip, ann), at_ms)
+        PeerRecord.issue(ann, multiaddr(ip, ann), at_ms)
         for ip, at_ms in (
             ("192.0.2.1", T0),
             ("192.0.2.2", T0 + 9),
@@ -93,7 +93,9 @@ def test_only_a_newer_signed_record_of_a_past_peer_is_accepted() -> None:
     past.says(peer, [old.address], [old], T0)
     assert past.hear([new], T0 + 10) == {peer}
     assert past.hear([old, next_year], T0 + 10) == set()
-    assert past.hear([PeerRecord.issue(liar, at("192.0.2.9", liar), T0 + 9)], T0 + 10) == set()
+    assert (
+        past.hear([PeerRecord.issue(liar, multiaddr("192.0.2.9", liar), T0 + 9)], T0 + 10) == set()
+    )
     held = past.get(peer)
     assert held is not None
     assert held.addresses == (new.address,)

@@ -42,7 +42,7 @@ def test_different_ports_at_one_address_mean_a_symmetric_nat() -> None:
         "2002:a00:1::1",
     ],
 )
-def test_special_addresses_are_not_internet_hosts(text: str) -> None:
+def test_special_purpose_ip_addresses_do_not_count_as_internet_hosts(text: str) -> None:
     assert not is_internet_host(ip_address(text))
 
 

@@ -84,7 +84,7 @@ async def up(*nodes: Node) -> AsyncIterator[None]:
         yield
 
 
-async def joined(hub: Node, others: Sequence[Node]) -> None:
+async def connect_all(hub: Node, others: Sequence[Node]) -> None:
     for other in others:
         await other.network.connect(hub.address)
         await eventually(lambda other=other: other.peer_id in hub.network.peers())
@@ -101,7 +101,7 @@ async def test_peer_exchange_shares_only_peers_in_the_same_cell_that_agree_to_be
     )
     async with up(hub, ann, bea, shy, far):
         shy.own.clear()
-        await joined(hub, [ann, bea, shy, far])
+        await connect_all(hub, [ann, bea, shy, far])
         for node in (bea, shy, far):
             await node.exchange.ask(hub.peer_id)
         assert await ann.exchange.ask(hub.peer_id) == 1
@@ -117,7 +117,7 @@ async def test_a_disconnected_peer_is_no_longer_shared() -> None:
     hub, ann, bea = make("hub"), make("ann"), make("bea")
     async with up(hub, ann):
         async with up(bea):
-            await joined(hub, [ann, bea])
+            await connect_all(hub, [ann, bea])
             await bea.exchange.ask(hub.peer_id)
         await eventually(lambda: bea.peer_id not in hub.network.peers())
         assert await ann.exchange.ask(hub.peer_id) == 0
@@ -127,7 +127,7 @@ async def test_a_disconnected_peer_is_no_longer_shared() -> None:
 async def test_a_claimed_address_that_differs_from_the_observed_one_is_not_shared() -> None:
     hub, ann, ben, liar = make("hub"), make("ann"), make("ben"), make("liar")
     async with up(hub, ann, ben, liar):
-        await joined(hub, [ann, ben, liar])
+        await connect_all(hub, [ann, ben, liar])
         liar.own[:] = [
             f"/ip4/203.0.113.9/tcp/80/p2p/{liar.peer_id}",
             f"/ip4/127.0.0.1/tcp/80/p2p/{ann.peer_id}",
@@ -158,7 +158,7 @@ async def test_fake_peers_from_one_source_are_accepted_at_a_limited_rate() -> No
 
     liar.network.handle(EXCHANGE_PROTOCOL, lie)
     async with up(node, liar):
-        await joined(liar, [node])
+        await connect_all(liar, [node])
         taken = 0
         for _ in range(10):
             taken += await node.exchange.ask(liar.peer_id)
@@ -179,7 +179,7 @@ async def test_a_malformed_response_is_a_remote_error(answer: bytes) -> None:
 
     liar.network.handle(EXCHANGE_PROTOCOL, lie)
     async with up(node, liar):
-        await joined(liar, [node])
+        await connect_all(liar, [node])
         with pytest.raises(RemoteError):
             await node.exchange.ask(liar.peer_id)
         assert node.known.count == 0
@@ -188,7 +188,7 @@ async def test_a_malformed_response_is_a_remote_error(answer: bytes) -> None:
 async def test_requests_over_the_rate_limit_get_empty_responses() -> None:
     hub, ann, bea = make("hub"), make("ann"), make("bea")
     async with up(hub, ann, bea):
-        await joined(hub, [ann, bea])
+        await connect_all(hub, [ann, bea])
         await bea.exchange.ask(hub.peer_id)
         taken = [await ann.exchange.ask(hub.peer_id) for _ in range(EXCHANGE_ASKS_BURST + 3)]
         assert taken[:EXCHANGE_ASKS_BURST] == [1] * EXCHANGE_ASKS_BURST
@@ -206,7 +206,7 @@ def test_a_lan_address_is_shared_only_within_the_same_lan() -> None:
 
 
 @pytest.mark.slow
-async def test_peers_are_sought_in_three_subnets_if_available() -> None:
+async def test_a_node_with_enough_peers_keeps_dialling_until_they_span_three_subnets() -> None:
     me = make("me")
     crowd = [make(f"crowd {n}", "127.0.1.1") for n in range(limits.NEIGHBOURS_WANTED)]
     elsewhere = [make("second", "127.0.2.1"), make("third", "127.0.3.1")]
@@ -256,24 +256,24 @@ async def test_inbound_peers_cannot_take_the_slots_of_outbound_ones(
     victim, friend = make("victim"), make("friend", "127.0.1.1")
     flood = [make(f"flood {n}", listens=False) for n in range(12)]
     async with up(victim, friend, *flood):
-        await joined(victim, [flood[0]])
+        await connect_all(victim, [flood[0]])
         hang_up = victim.network._links.hang_up
 
-        async def slowly(peer: str, cause: str) -> None:
+        async def slow_hang_up(peer: str, cause: str) -> None:
             await trio.sleep(0.5)
             await hang_up(peer, cause)
 
-        # More peers connect before one has left.
-        monkeypatch.setattr(victim.network._links, "hang_up", slowly)
+        # This lets more peers connect before the first disconnect has finished.
+        monkeypatch.setattr(victim.network._links, "hang_up", slow_hang_up)
         for one in flood[1:]:
             await one.network.connect(victim.address, keep=False)
         await victim.network.connect(friend.address)
 
-        def came() -> list[str]:
+        def inbound_peers() -> list[str]:
             return [peer for peer, one in victim.network.peers().items() if not one.outbound]
 
-        await eventually(lambda: len(came()) == 4)
-        assert flood[0].peer_id in came()
+        await eventually(lambda: len(inbound_peers()) == 4)
+        assert flood[0].peer_id in inbound_peers()
         assert friend.peer_id in victim.network.peers()
 
 
@@ -283,7 +283,7 @@ async def test_inbound_peers_cannot_take_the_slots_of_outbound_ones(
 async def test_a_peer_dials_back_and_reports_our_observed_address() -> None:
     me, other = make("me"), make("other")
     async with up(me, other):
-        await joined(other, [me])
+        await connect_all(other, [me])
         found = await me.reach.ask()
         assert found.reached is True
         assert str(found.address) == "127.0.0.1"
@@ -295,7 +295,7 @@ async def test_a_failed_dial_back_reports_the_node_as_unreachable(
 ) -> None:
     me, other = make("me"), make("other")
     async with up(me, other):
-        await joined(other, [me])
+        await connect_all(other, [me])
         # A closed port stands in for a router that blocks inbound connections.
         monkeypatch.setattr(reach_module, "_port", lambda _addresses: 1)
         assert (await me.reach.ask()).reached is False
@@ -305,7 +305,7 @@ async def test_peers_on_the_same_lan_cannot_determine_public_reachability() -> N
     me, other = make("me"), make("other")
     house = Reachability(me.network)
     async with up(me, other):
-        await joined(other, [me])
+        await connect_all(other, [me])
         found = await house.ask()
         assert (found.reached, found.from_home) == (None, True)
 
@@ -313,7 +313,7 @@ async def test_peers_on_the_same_lan_cannot_determine_public_reachability() -> N
 async def test_a_dial_back_goes_only_to_the_requester_and_is_rate_limited() -> None:
     asker, dialler, victim = make("asker"), make("dialler"), make("victim", "127.0.9.1")
     async with up(asker, dialler, victim):
-        await joined(dialler, [asker])
+        await connect_all(dialler, [asker])
         # Another node's open port at the requester's address does not count, because its id
         # differs.
         neighbour = make("neighbour")
@@ -342,7 +342,7 @@ async def test_a_probe_verifies_the_peer_id_and_leaves_no_connection() -> None:
         where = other.address.partition("/p2p/")[0]
         with pytest.raises(LocalError):
             await me.network.probe(f"{where}/p2p/{stranger.peer_id}")
-        await joined(other, [me])
+        await connect_all(other, [me])
         assert ip_in(next(iter(other.network.peers().values())).addresses[0]) is not None
 
 
@@ -361,7 +361,9 @@ async def test_a_confirmed_external_address_overrides_the_one_the_router_reports
 
 
 @pytest.mark.slow
-async def test_a_larger_capacity_admits_more_peers_and_all_guests_in_addition(monkeypatch):
+async def test_scaling_the_capacity_admits_more_peers_and_hosted_guests_do_not_count_against_it(
+    monkeypatch,
+):
     monkeypatch.setattr("passby.node.net_libp2p.host.INBOUND_MAX", 2)
     monkeypatch.setattr("passby.node.net_libp2p.limits.CONNECTIONS_MAX", 4)
     host = make("host")

@@ -16,7 +16,7 @@ async def count_dials(lasts_s: float, *, has_progress: bool) -> int:
     connected: set[str] = set()
     dials = []
 
-    async def live() -> None:
+    async def hold_connection() -> None:
         await trio.sleep(lasts_s)
         if has_progress:
             redialler.note_progress("ann")
@@ -26,7 +26,7 @@ async def count_dials(lasts_s: float, *, has_progress: bool) -> int:
     async def dial(address: str) -> None:
         dials.append(address)
         connected.add("ann")
-        nursery.start_soon(live)
+        nursery.start_soon(hold_connection)
 
     redialler = Redialler(dial, connected.__contains__, random.Random(1))
     async with trio.open_nursery() as nursery:
@@ -45,7 +45,7 @@ async def count_dials(lasts_s: float, *, has_progress: bool) -> int:
         pytest.param(STABLE_CONNECTION_S + 1, False, range(19, 21), id="idle but stable"),
     ],
 )
-async def test_only_progress_or_a_stable_connection_resets_the_backoff(
+async def test_the_backoff_resets_only_if_a_connection_made_progress_or_stayed_up_long_enough(
     autojump_clock: trio.testing.MockClock, lasts_s: float, expected: range, *, has_progress: bool
 ) -> None:
     assert await count_dials(lasts_s, has_progress=has_progress) in expected

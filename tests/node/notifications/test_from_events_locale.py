@@ -45,7 +45,10 @@ def test_the_nodes_money_format_follows_its_settings_independently_of_a_requests
 
 
 @story
-async def test_a_notification_caused_by_a_command_has_a_currency_sign(world, ann, ben):
+async def test_a_notification_shows_a_currency_symbol_even_if_triggered_by_a_cli_request(
+    world, ann, ben
+):
+    """The CLI formats money with currency codes, which must not leak into notifications."""
     trade = await requested(ann, ben, **CHAIR)
     async with visit(ann) as node:
         notices = NoticeStore(None, node.clock)
@@ -72,7 +75,9 @@ async def test_a_failed_trade_is_described_in_the_nodes_language_and_not_the_cli
 
 
 @story
-async def test_payments_reported_by_a_command_are_quoted_with_a_currency_sign(world, ann, ben):
+async def test_a_payment_reported_from_the_cli_reaches_the_other_party_with_a_currency_symbol(
+    world, ann, ben
+):
     trade = await handed_over(ann, ben)
     as_cli = Region("GB", uses_currency_codes=True)
     async with visit(ben):

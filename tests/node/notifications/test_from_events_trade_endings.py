@@ -13,13 +13,13 @@ from passby.node.notifications.notice_store import NoticeStore
 from passby.protocol.trade import TradeState
 
 
-def news_of(household: Household) -> NoticeStore:
+def notice_store_for(household: Household) -> NoticeStore:
     book = NoticeStore(None, machine_clock)
     NotificationProducer(household.participant, book)
     return book
 
 
-def ends(book: NoticeStore) -> list[str]:
+def reminder_texts(book: NoticeStore) -> list[str]:
     return [one.text for one in book.latest() if one.kind == "reminder"]
 
 
@@ -27,22 +27,26 @@ def ends(book: NoticeStore) -> list[str]:
 async def test_the_lender_is_notified_that_a_returned_item_can_be_relisted() -> None:
     async with street(MemoryMaker()) as lane:
         ann, ben = await lane.settle("ann", "ben")
-        anns, bens = news_of(ann), news_of(ben)
+        anns, bens = notice_store_for(ann), notice_store_for(ben)
         await bring_back(ann, ben, await lent(ann, ben))
-        await eventually(lambda: bool(ends(anns)))
-        assert ends(anns) == ["“Ladder” has been returned. You can relist it whenever you like."]
-        assert ends(bens) == []
+        await eventually(lambda: bool(reminder_texts(anns)))
+        assert reminder_texts(anns) == [
+            "“Ladder” has been returned. You can relist it whenever you like."
+        ]
+        assert reminder_texts(bens) == []
 
 
 async def test_the_buyer_is_notified_when_the_trade_can_be_rated() -> None:
     async with street(MemoryMaker()) as lane:
         ann, ben = await lane.settle("ann", "ben")
-        anns, bens = news_of(ann), news_of(ben)
+        anns, bens = notice_store_for(ann), notice_store_for(ben)
         trade = await handed(ann, ben, name="Kettle")
         await ben.participant.trading.trade_service.receive(trade, None)
         lane.pass_time(1000, ann, ben)
         await ann.participant.trading.trade_service.paid(trade, None)
         await ben.sees(trade, TradeState.SETTLED)
-        await eventually(lambda: bool(ends(bens)))
-        assert ends(bens) == ["ann received your payment for “Kettle”. You can now leave a review."]
-        assert ends(anns) == []
+        await eventually(lambda: bool(reminder_texts(bens)))
+        assert reminder_texts(bens) == [
+            "ann received your payment for “Kettle”. You can now leave a review."
+        ]
+        assert reminder_texts(anns) == []

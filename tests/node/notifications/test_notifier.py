@@ -52,7 +52,7 @@ def notice(text: str, kind: str = "message", who: str = "b0") -> Notice:
 
 
 @pytest.fixture(autouse=True)
-def patient(monkeypatch: pytest.MonkeyPatch) -> None:
+def long_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
     """Raise the subprocess timeouts for a busy machine."""
     monkeypatch.setattr(ways, "COMMAND_WITHIN_S", 60)
     monkeypatch.setattr(ways, "DESKTOP_WITHIN_S", 60)
@@ -71,7 +71,7 @@ def config(command: str | None, **more: str) -> Config:
     return Config(name="Anna", cell="881969c9b7fffff", notify_command=command, **more)  # type: ignore[arg-type]  # texts
 
 
-def heard(folder: Path) -> list[list[object]]:
+def logged_calls(folder: Path) -> list[list[object]]:
     path = folder / "told"
     return [json.loads(line) for line in path.read_text().splitlines()] if path.exists() else []
 
@@ -81,7 +81,7 @@ async def test_untrusted_input_reaches_the_command_as_plain_text(
 ) -> None:
     told = notification_payload([notice(NASTY)])
     assert await ways.run_command(f"'{script}' '$HOME' --loud", tmp_path, told) is None
-    assert heard(tmp_path) == [[["$HOME", "--loud"], NASTY, told]]
+    assert logged_calls(tmp_path) == [[["$HOME", "--loud"], NASTY, told]]
     assert not list(tmp_path.glob("gone"))  # noqa: ASYNC240  # a look into a folder
 
 
@@ -121,15 +121,17 @@ async def test_notifications_are_batched_and_not_repeated_after_a_restart(
             book.add(first)
             for number in range(3):
                 book.add(notice(f"{wanted} {number}"))
-            await eventually(lambda count=wanted: len(heard(tmp_path)) == count)  # type: ignore[misc]  # a default binds it
+            await eventually(lambda count=wanted: len(logged_calls(tmp_path)) == count)  # type: ignore[misc]  # a default binds it
             nursery.cancel_scope.cancel()
-    texts = [text for _, text, _ in heard(tmp_path)]
+    texts = [text for _, text, _ in logged_calls(tmp_path)]
     assert texts == ["Bo asks for “Ladder”. 3 new messages.", "3 new messages."]
     assert len(NoticeStore(path, machine_clock).latest()) == 7
 
 
 @pytest.mark.parametrize("before", [0, 2])
-async def test_a_notification_that_arrives_during_viewing_stays_unread(before: int) -> None:
+async def test_a_notification_that_arrives_while_the_user_views_the_list_stays_unread(
+    before: int,
+) -> None:
     book = NoticeStore(None, machine_clock)
     for number in range(before):
         book.add(notice(f"Shown {number}"))
@@ -148,7 +150,7 @@ async def test_seen_or_muted_notifications_are_not_delivered(tmp_path: Path, scr
     assert book.unseen() == await book.take() == []
     silent = Notifier(book, tmp_path, lambda: config(f"'{script}'", notify="off"))
     assert await silent.tell([notice("Hush")]) == {}
-    assert heard(tmp_path) == []
+    assert logged_calls(tmp_path) == []
 
 
 @pytest.mark.parametrize(
@@ -265,7 +267,8 @@ async def test_the_desktop_shows_markup_as_plain_text(abilities: list[str], text
 
 @pytest.mark.e2e
 @pytest.mark.usefixtures("bus")
-async def test_on_gnome_only_one_off_notifications_remain_after_the_sender_disconnects() -> None:
+async def test_on_gnome_only_one_off_notifications_outlive_their_sender() -> None:
+    """GNOME withdraws an application's notifications when its D-Bus connection closes."""
     assert DESKTOP_FILE.is_file()
     async with gnome() as shown:
         assert await ways.tell_desktop(notification_payload([notice("It does not start.")])) is None

@@ -48,7 +48,9 @@ def files(folder: Path) -> list[Path]:
     return list(folder.iterdir())
 
 
-async def keep(store: PictureStore, shade: int, until_ms: int, *, is_own: bool = False) -> bytes:
+async def store_photo(
+    store: PictureStore, shade: int, until_ms: int, *, is_own: bool = False
+) -> bytes:
     """Store a small photo and return its hash."""
     small, large = jpeg(shade), jpeg(shade, 400)
     picture = picture_hash(small, large)
@@ -62,20 +64,20 @@ async def test_photos_stay_within_the_quota(
     clock = TurnedClock()
     store = PictureStore(tmp_path / "p", clock)
     until_ms = clock() + DAY_MS
-    own = await keep(store, 0, until_ms, is_own=True)
+    own = await store_photo(store, 0, until_ms, is_own=True)
     one = store.size
     monkeypatch.setattr(store_module, "PICTURES_BYTES_MAX", 3 * one + one // 2)
-    first, second = [await keep(store, shade, until_ms) for shade in (50, 100)]
+    first, second = [await store_photo(store, shade, until_ms) for shade in (50, 100)]
     assert await store.read(first, SMALL)
-    third = await keep(store, 150, until_ms)
+    third = await store_photo(store, 150, until_ms)
     # The least recently viewed photo was evicted. Own photos never make room for others'.
     here = [each for each in (own, first, second, third) if (each, SMALL) in store]
     assert here == [own, first, third]
     assert store.size == sum(file.stat().st_size for file in files(tmp_path / "p"))
     for shade in (160, 170):
-        await keep(store, shade, until_ms, is_own=True)
+        await store_photo(store, shade, until_ms, is_own=True)
     with pytest.raises(RefusedError):
-        await keep(store, 180, until_ms, is_own=True)
+        await store_photo(store, 180, until_ms, is_own=True)
     assert store.size <= 3 * one + one // 2
 
 
@@ -83,7 +85,10 @@ async def test_expired_photos_are_deleted(tmp_path: Path) -> None:
     clock = TurnedClock()
     now_ms = clock()
     store = PictureStore(tmp_path, clock)
-    short, long = await keep(store, 1, now_ms + DAY_MS), await keep(store, 99, now_ms + DAY_MS)
+    short, long = (
+        await store_photo(store, 1, now_ms + DAY_MS),
+        await store_photo(store, 99, now_ms + DAY_MS),
+    )
     store.keep_until(long, now_ms + 3 * DAY_MS)
     clock.ahead_ms = 2 * DAY_MS
     again = PictureStore(tmp_path, clock)
@@ -127,7 +132,10 @@ async def pictures_of(who: Household, path: Path) -> Pictures:
 async def test_photos_of_inventory_items_are_kept_as_long_as_the_items(tmp_path: Path) -> None:
     clock = TurnedClock()
     store = PictureStore(tmp_path, clock)
-    lamp, _ = await keep(store, 1, clock() + DAY_MS), await keep(store, 99, clock() + DAY_MS)
+    lamp, _ = (
+        await store_photo(store, 1, clock() + DAY_MS),
+        await store_photo(store, 99, clock() + DAY_MS),
+    )
     store.stay = lambda: {lamp}
     clock.ahead_ms = 400 * DAY_MS
     await store.forget()
@@ -197,7 +205,9 @@ async def test_a_photo_is_fetched_through_a_peer_that_has_many_peers(tmp_path: P
             assert await buyer.get(named[:HASH_BYTES], size)
 
 
-async def test_an_own_photo_is_kept_a_month_longer_than_its_offer(tmp_path: Path) -> None:
+async def test_the_users_own_photo_is_deleted_a_month_after_its_offer_expires(
+    tmp_path: Path,
+) -> None:
     async with street(MemoryMaker()) as here:
         (ann,) = await here.settle("ann")
         pictures = await pictures_of(ann, tmp_path)

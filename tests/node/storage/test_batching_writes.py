@@ -34,7 +34,7 @@ GENESIS = Draft(EntryType.GENESIS, facts=(bytes(32),))
 NOTE = Draft(EntryType.REQUEST, facts=(CELL, UNTIL_MS), payload=b"\x80")
 
 
-class Counted(InlineStorage):
+class CountingStorage(InlineStorage):
     """A storage that counts transactions and can simulate a full disk for given frames."""
 
     def __init__(self) -> None:
@@ -57,12 +57,12 @@ class Counted(InlineStorage):
 
 
 @pytest.fixture
-def storage() -> Counted:
-    return Counted()
+def storage() -> CountingStorage:
+    return CountingStorage()
 
 
 @pytest.fixture
-async def chains(storage: Counted) -> Chains:
+async def chains(storage: CountingStorage) -> Chains:
     return Chains(storage, OWN, virtual_clock(1_800_000_000_000), bytes)
 
 
@@ -73,7 +73,7 @@ def frame(name: str) -> tuple[bytes, bytes]:
 
 
 async def test_the_first_frame_is_stored_at_once_and_the_next_ones_together(
-    storage: Counted, chains: Chains, autojump_clock: trio.testing.MockClock
+    storage: CountingStorage, chains: Chains, autojump_clock: trio.testing.MockClock
 ) -> None:
     heard: list[set[bytes]] = []
     chains.on_heads(lambda authors: heard.append(set(authors)))
@@ -90,7 +90,7 @@ async def test_the_first_frame_is_stored_at_once_and_the_next_ones_together(
 
 
 async def test_frames_that_arrive_while_one_is_queued_join_its_batch(
-    storage: Counted, chains: Chains, autojump_clock: trio.testing.MockClock
+    storage: CountingStorage, chains: Chains, autojump_clock: trio.testing.MockClock
 ) -> None:
     heeded: list[int] = []
     inlet = IncomingFrames(chains, lambda _digest, size: heeded.append(size))
@@ -111,7 +111,7 @@ async def test_frames_that_arrive_while_one_is_queued_join_its_batch(
 
 
 async def test_a_frame_that_hits_a_full_disk_does_not_fail_the_rest_of_its_batch(
-    storage: Counted, chains: Chains, autojump_clock: trio.testing.MockClock
+    storage: CountingStorage, chains: Chains, autojump_clock: trio.testing.MockClock
 ) -> None:
     (_, bad), (author, good) = frame("bad"), frame("good")
     storage.full_for.add(bad)
@@ -131,7 +131,7 @@ async def test_a_frame_that_hits_a_full_disk_does_not_fail_the_rest_of_its_batch
 
 
 async def test_cached_chain_heads_update_after_bulk_ingest_and_when_a_stored_entry_arrives_again(
-    storage: Counted, chains: Chains, autojump_clock: trio.testing.MockClock
+    storage: CountingStorage, chains: Chains, autojump_clock: trio.testing.MockClock
 ) -> None:
     heard: list[set[bytes]] = []
     chains.on_heads(lambda authors: heard.append(set(authors)))
@@ -152,7 +152,7 @@ async def test_cached_chain_heads_update_after_bulk_ingest_and_when_a_stored_ent
 
 
 async def test_an_unreadable_record_does_not_block_notifications_for_others(
-    storage: Counted,
+    storage: CountingStorage,
     chains: Chains,
     autojump_clock: trio.testing.MockClock,
     monkeypatch: pytest.MonkeyPatch,
@@ -181,25 +181,25 @@ async def test_an_unreadable_record_does_not_block_notifications_for_others(
 
 
 async def test_the_batch_interval_grows_if_storing_a_batch_takes_longer_than_the_interval(
-    storage: Counted, chains: Chains, autojump_clock: trio.testing.MockClock
+    storage: CountingStorage, chains: Chains, autojump_clock: trio.testing.MockClock
 ) -> None:
     storage.takes_s = 1.0
     frames = [frame(f"author {number}")[1] for number in range(30)]
 
-    async def bring(at: int) -> None:
+    async def receive_frame(at: int) -> None:
         await trio.sleep(at * 0.1)
         await chains.take(Intake([frames[at]]))
 
     async with trio.open_nursery() as nursery:
         for at in range(len(frames)):
-            nursery.start_soon(bring, at)
+            nursery.start_soon(receive_frame, at)
     assert TICK_MIN_S < chains.pace.tick_s <= TICK_MAX_S
     assert sum(storage.together) == len(frames)
     assert max(storage.together) > 5
 
 
 async def test_own_entries_share_a_transaction_with_peers_entries(
-    storage: Counted, chains: Chains, autojump_clock: trio.testing.MockClock
+    storage: CountingStorage, chains: Chains, autojump_clock: trio.testing.MockClock
 ) -> None:
     await chains.say(lambda _: [GENESIS])
     author, packed = frame("ada")
@@ -207,13 +207,13 @@ async def test_own_entries_share_a_transaction_with_peers_entries(
     chains.on_heads(lambda authors: heard.append(set(authors)))
     said: list[int] = []
 
-    async def say() -> None:
+    async def append_note() -> None:
         (record,) = await chains.say(lambda _: [NOTE])
         said.append(record.entry.seq)
 
     async with trio.open_nursery() as nursery:
         for _ in range(3):
-            nursery.start_soon(say)
+            nursery.start_soon(append_note)
         nursery.start_soon(chains.take, Intake([packed]))
     assert sorted(said) == [2, 3, 4]
     assert storage.together == [1, 4]
@@ -221,7 +221,7 @@ async def test_own_entries_share_a_transaction_with_peers_entries(
 
 
 async def test_a_refused_own_entry_does_not_fail_the_rest_of_its_batch(
-    storage: Counted, chains: Chains, autojump_clock: trio.testing.MockClock
+    storage: CountingStorage, chains: Chains, autojump_clock: trio.testing.MockClock
 ) -> None:
     await chains.say(lambda _: [GENESIS])
     oversold = Draft(EntryType.ADJUST, refs=(bytes(32),), move=Change(7, 100))
@@ -237,7 +237,7 @@ async def test_a_refused_own_entry_does_not_fail_the_rest_of_its_batch(
 
 
 async def test_an_append_that_is_cancelled_while_queued_is_still_written(
-    storage: Counted, chains: Chains, autojump_clock: trio.testing.MockClock
+    storage: CountingStorage, chains: Chains, autojump_clock: trio.testing.MockClock
 ) -> None:
     await chains.say(lambda _: [GENESIS])
     author, packed = frame("ada")
@@ -250,7 +250,7 @@ async def test_an_append_that_is_cancelled_while_queued_is_still_written(
 
 
 async def test_an_erased_payload_stays_erased_when_its_chain_is_synced_again(
-    storage: Counted, chains: Chains, autojump_clock: trio.testing.MockClock
+    storage: CountingStorage, chains: Chains, autojump_clock: trio.testing.MockClock
 ) -> None:
     ada = Author("ada")
     ada.genesis()

@@ -50,7 +50,7 @@ def path(tmp_path: Path) -> Path:
     return found
 
 
-def up(path: Path) -> BulkProcess:
+def start_helper(path: Path) -> BulkProcess:
     """Return a started helper process."""
     helper = BulkProcess(path)
     until_ready(helper)
@@ -65,11 +65,11 @@ def until_ready(helper: BulkProcess) -> None:
 
 
 @pytest.mark.slow
-def test_the_helper_stores_the_same_as_an_in_process_writer(
+def test_the_helper_process_stores_the_same_data_as_an_in_process_writer(
     path: Path, tmp_path: Path, records: list[Record]
 ) -> None:
     frames = frames_of(records)
-    helper = up(path)
+    helper = start_helper(path)
     theirs, places = helper.take(frames)
     helper.stop()
     here = SqliteStore(tmp_path / "here.db")
@@ -91,7 +91,7 @@ def test_frames_before_an_invalid_one_are_stored_and_later_ones_are_not(
     frames = frames_of(records[:1000])
     bad = bytearray(frames[2])
     bad[-1] ^= 1
-    helper = up(path)
+    helper = start_helper(path)
     digest, _ = helper.take([*frames[:2], bytes(bad), frames[3]])
     helper.stop()
     assert digest.fault is not None
@@ -104,20 +104,20 @@ def test_a_killed_helper_is_detected_and_a_new_one_continues(
     path: Path, records: list[Record]
 ) -> None:
     frames = frames_of(records)
-    helper = up(path)
+    helper = start_helper(path)
     helper.take(frames[:2])
     assert helper.pid is not None
     os.kill(helper.pid, signal.SIGKILL)
     with pytest.raises(BulkWriterGoneError):
         helper.take(frames[2:])
     assert not helper.is_running
-    helper = up(path)
+    helper = start_helper(path)
     digest, _ = helper.take(frames[1:])
     helper.stop()
     assert (digest.repeated, digest.appended) == (250, ENTRIES - 500)
 
 
-class Dying(BulkProcess):
+class DyingHelper(BulkProcess):
     """A helper that commits and is killed before it responds."""
 
     def take(self, frames):  # type: ignore[no-untyped-def]  # as BulkProcess.take
@@ -130,7 +130,7 @@ class Dying(BulkProcess):
 def test_entries_committed_just_before_the_helper_dies_count_as_duplicates_on_retry(
     path: Path, records: list[Record]
 ) -> None:
-    helper = Dying(path)
+    helper = DyingHelper(path)
     until_ready(helper)
     store = SqliteStore(path)
     intake = writer.Intake(frames_of(records))
@@ -162,14 +162,14 @@ def test_frames_after_a_refused_one_in_the_same_sync_session_are_skipped(
 def test_a_disk_error_in_the_helper_is_raised_in_the_node(
     path: Path, records: list[Record]
 ) -> None:
-    helper = up(path)
+    helper = start_helper(path)
     path.write_bytes(b"no database" * 1000)
     with pytest.raises(LocalError):
         helper.take(frames_of(records))
     helper.stop()
 
 
-async def take(storage: SqliteStorage, frames: list[bytes]) -> writer.Intake:
+async def ingest(storage: SqliteStorage, frames: list[bytes]) -> writer.Intake:
     intake = writer.Intake(frames)
     await storage.write([intake])
     return intake
@@ -180,7 +180,7 @@ async def bulk_until_helped(storage: SqliteStorage, frames: list[bytes]) -> int:
     times = 0
     with trio.fail_after(60):
         while not storage._helper._is_up:
-            intake = await take(storage, frames)
+            intake = await ingest(storage, frames)
             assert intake.outcome().fault is None
             times += 1
             await trio.sleep(0.01)
@@ -192,7 +192,7 @@ async def test_storage_starts_the_helper_for_bulk_ingest_and_stops_it_on_close(
     path: Path, records: list[Record]
 ) -> None:
     async with open_storage(path, OWN) as storage:
-        small = await take(storage, frames_of(records[:2]))
+        small = await ingest(storage, frames_of(records[:2]))
         assert not storage._helper.is_running
         assert small.appended == records[:2]
         await bulk_until_helped(storage, frames_of(records))
@@ -212,18 +212,18 @@ async def test_an_idle_helper_exits(
         await bulk_until_helped(storage, frames_of(records))
         # Patch only now. Otherwise a slow machine would stop the helper before it is up.
         monkeypatch.setattr("passby.node.storage.writer_thread.BULK_IDLE_S", 0.05)
-        await take(storage, frames_of(records[:2]))
+        await ingest(storage, frames_of(records[:2]))
         with trio.fail_after(60):
             while storage._helper.is_running:  # noqa: ASYNC110  # no event to wait for
                 await trio.sleep(0.01)
-        assert (await take(storage, frames_of(records[:2]))).outcome().repeated == 2
+        assert (await ingest(storage, frames_of(records[:2]))).outcome().repeated == 2
 
 
 @pytest.mark.slow
 def test_an_unresponsive_helper_times_out(
     path: Path, records: list[Record], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    helper = up(path)
+    helper = start_helper(path)
     monkeypatch.setattr(bulk_ingest_process, "BULK_ANSWER_S", 0.05)
     assert helper.pid is not None
     os.kill(helper.pid, signal.SIGSTOP)

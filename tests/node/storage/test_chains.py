@@ -36,10 +36,10 @@ async def _proof(records: list[Record], author: bytes) -> Proof:
     return proof
 
 
-async def test_heads_match_the_disk_after_a_fork_resolution_races_the_dropped_branch(
+async def test_cached_heads_match_the_disk_if_a_fork_proof_races_an_entry_of_the_losing_branch(
     tmp_path: Path,
 ) -> None:
-    # The order of the two threads is random. With the bug, every second attempt passed.
+    # The two tasks run in random order, so a single attempt would miss the bug half the time.
     for number in range(8):
         ann = Person(f"ann {number}")
         phone = ann.device("phone")

@@ -46,15 +46,15 @@ async def chains() -> Chains:
     return Chains(storage, OWN, virtual_clock(1_800_000_000_000), bytes)
 
 
-async def take(chains: Chains, *records: Record) -> None:
+async def ingest(chains: Chains, *records: Record) -> None:
     await chains.take(Intake([b"".join(map(encode_record, records))]))
 
 
 async def test_recent_records_from_the_cache_equal_the_ledgers(chains: Chains) -> None:
     records = chain("ada", 5)
     ada = records[0].entry.author
-    await take(chains, *records[:3])
-    await take(chains, *records[3:])
+    await ingest(chains, *records[:3])
+    await ingest(chains, *records[3:])
     for from_seq in range(1, 7):
         recent = chains.recent.packed(ada, from_seq, 6, 10_000)
         assert recent == chains.reader.packed_run(ada, from_seq, 6, 10_000)
@@ -66,7 +66,7 @@ async def test_recent_records_from_the_cache_equal_the_ledgers(chains: Chains) -
 
 async def test_an_erased_payload_is_not_served(chains: Chains) -> None:
     records = chain("ada", 2)
-    await take(chains, *records)
+    await ingest(chains, *records)
     last = records[-1].entry
     await chains.erase(last.id)
     (packed,) = chains.packed_run(last.author, 3, 3, 10_000)
@@ -78,25 +78,25 @@ async def test_an_erased_payload_that_a_peer_sends_again_is_neither_emitted_nor_
 ) -> None:
     records = chain("ada", 1)
     last = records[-1]
-    await take(chains, *records)
+    await ingest(chains, *records)
     await chains.erase(last.entry.id)
     await chains.forget([last.entry.author])
     told: list[Record] = []
     chains.on_records(told.extend)
-    await take(chains, records[0], Record(last.entry), last)
+    await ingest(chains, records[0], Record(last.entry), last)
     assert [record.payload for record in told] == [records[0].payload, None]
     (packed,) = chains.packed_run(last.entry.author, 2, 2, 10_000)
     assert packed == encode_record(Record(last.entry))
 
 
-async def test_bulk_ingest_blocked_on_the_order_books_resumes_when_they_update_or_stop(
+async def test_bulk_ingest_waiting_for_the_order_books_resumes_once_they_catch_up_or_shut_down(
     chains: Chains, monkeypatch: pytest.MonkeyPatch, autojump_clock: trio.testing.MockClock
 ) -> None:
     monkeypatch.setattr("passby.node.market.market.STALE_MAX", 20)
     market = Market(chains, chains.now_ms, HOME)
     gone_on: list[int] = []
 
-    async def bring(number: int) -> None:
+    async def notify_bulk_ingest(number: int) -> None:
         await market._on_bulk_ingest(
             AffectedRecords(lots=[(bytes(32), 50 * number + at) for at in range(50)])
         )
@@ -106,12 +106,12 @@ async def test_bulk_ingest_blocked_on_the_order_books_resumes_when_they_update_o
         nursery.start_soon(market.run)
         await trio.testing.wait_all_tasks_blocked()
         for number in (1, 2, 3):
-            nursery.start_soon(bring, number)
+            nursery.start_soon(notify_bulk_ingest, number)
         await trio.sleep(1)
         assert sorted(gone_on) == [1, 2, 3]
         assert market.is_whole
         nursery.cancel_scope.cancel()
-    await bring(4)
+    await notify_bulk_ingest(4)
 
 
 @pytest.mark.parametrize("at_once", [False, True])
@@ -123,9 +123,9 @@ async def test_a_late_payload_with_a_bad_signature_does_not_replace_the_entrys_v
     garbled = parse_entry(bytes(SIGNATURE_BYTES) + last.entry.raw[SIGNATURE_BYTES:])
     later = Record(garbled, last.salt, last.payload)
     if at_once:
-        await take(chains, records[0], Record(last.entry), later)
+        await ingest(chains, records[0], Record(last.entry), later)
     else:
-        await take(chains, records[0], Record(last.entry))
+        await ingest(chains, records[0], Record(last.entry))
         await chains.admit([later], SignatureCheck.EACH)
     (packed,) = chains.packed_run(last.entry.author, 2, 2, 10_000)
     assert packed == encode_record(last)
@@ -154,14 +154,14 @@ async def test_order_books_update_within_a_deadline_on_an_overloaded_node(
     async with trio.open_nursery() as nursery:
         nursery.start_soon(market.run)
         await trio.testing.wait_all_tasks_blocked()
-        await take(chains, *ada.records)
+        await ingest(chains, *ada.records)
         fall_behind(chains.pace)
         lot = ada.offer(5, payload=encode_payload(PUMP))
-        await take(chains, lot)
+        await ingest(chains, lot)
         while lot.entry.id not in market.offers:
             # The load never ends.
             fall_behind(chains.pace)
-            await take(chains, bob.note())
+            await ingest(chains, bob.note())
             assert trio.current_time() < 2 * BOOKS_LATEST_S
         nursery.cancel_scope.cancel()
 
@@ -180,7 +180,7 @@ async def test_order_books_update_once_an_overloaded_node_has_caught_up(
         nursery.start_soon(market.run)
         await trio.testing.wait_all_tasks_blocked()
         fall_behind(chains.pace)
-        await take(chains, *ada.records)
+        await ingest(chains, *ada.records)
         assert (len(market.offers), market.is_whole) == (0, False)
         # A listing that was erased in the meantime is not shown.
         await chains.erase(lots[2].entry.id)

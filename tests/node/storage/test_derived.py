@@ -28,7 +28,9 @@ async def contents(authors, trades, names, reported, listings):
 
 
 @pytest.mark.parametrize("seed", range(6))
-async def test_indexes_follow_erasure_truncation_and_eviction(seed, autojump_clock):
+async def test_indexes_match_freshly_built_ones_after_erasure_truncation_and_eviction(
+    seed, autojump_clock
+):
     random = Random(seed)
     async with street(MemoryMaker()) as lane:
         ann, ben, cem = people = await lane.settle("ann", "ben", "cem")

@@ -46,7 +46,9 @@ async def nodes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
 
 
 @pytest.mark.parametrize("kind", ENTRY_DAMAGE)
-async def test_one_bad_entry_hides_no_other_listing(nodes: DamagedStreet, kind: str) -> None:
+async def test_a_damaged_entry_hides_only_its_own_listing_until_it_is_repaired(
+    nodes: DamagedStreet, kind: str
+) -> None:
     ben, (ladder, lamp, drill) = nodes.ben, nodes.anns_lots
     nodes.sql(ENTRY_DAMAGE[kind], nodes.place(lamp))
     await ben.start()
@@ -87,7 +89,9 @@ async def test_the_order_book_shows_the_correct_stock_after_a_corrupt_total_is_r
     assert nodes.ben.remaining(lamp) == 946
 
 
-async def test_a_lost_last_entry_does_not_reopen_the_offer_it_closed(nodes: DamagedStreet) -> None:
+async def test_an_offer_stays_closed_if_the_entry_that_closed_it_is_damaged(
+    nodes: DamagedStreet,
+) -> None:
     ben, lamp = nodes.ben, nodes.anns_lots[1]
     await ben.start()
     await ben.join(nodes.ann)
@@ -149,7 +153,9 @@ async def test_listings_changed_by_lost_entries_stay_hidden_until_the_entries_ar
     assert not ben.has_lot(closed.entry.id)
 
 
-async def test_a_lost_proposal_does_not_hide_the_other_trades(nodes: DamagedStreet) -> None:
+async def test_losing_one_trades_proposal_entry_does_not_hide_the_other_trades(
+    nodes: DamagedStreet,
+) -> None:
     ben = nodes.ben
     await ben.start()
     desk = ben.participant.trading.trade_service
@@ -173,7 +179,7 @@ async def test_a_corrupt_fork_proof_found_during_sync_is_repaired_without_a_trac
     await nodes.repaired()
 
 
-async def test_damage_found_while_advancing_a_partly_stored_chain_is_reported_for_repair(
+async def test_damage_found_while_appending_to_a_partly_stored_chain_is_reported_for_repair(
     nodes: DamagedStreet,
 ) -> None:
     ben, ada = nodes.ben, sybil("ada", 200)
@@ -205,7 +211,7 @@ async def test_damage_found_while_advancing_a_partly_stored_chain_is_reported_fo
         ("UPDATE entries SET raw = zeroblob(90) WHERE place = ? + 1", False),
     ],
 )
-async def test_damage_to_the_own_chain_never_leads_to_a_fork(
+async def test_damage_to_the_nodes_own_chain_never_leads_to_a_fork(
     nodes: DamagedStreet, statement: str, *, may_append: bool
 ) -> None:
     ann, ben = nodes.ann, nodes.ben

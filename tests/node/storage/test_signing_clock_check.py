@@ -1,3 +1,5 @@
+"""A node refuses to sign ledger entries while its clock appears to be wrong."""
+
 from __future__ import annotations
 
 import pytest
@@ -12,7 +14,7 @@ DAY_MS = 24 * HOUR_MS
 EPOCH_MS = 1_800_000_000_000
 
 
-class Hands:
+class AdjustableClock:
     """A clock with an adjustable offset."""
 
     def __init__(self) -> None:
@@ -23,7 +25,7 @@ class Hands:
 
 
 async def test_signing_is_allowed_if_the_clock_agrees_with_peers(mock_clock: MockClock) -> None:
-    hands = Hands()
+    hands = AdjustableClock()
     guard = ClockGuard(hands)
     for number in range(3):
         guard.heard(f"peer {number}", hands() + 20_000 * (number - 1))
@@ -34,7 +36,7 @@ async def test_signing_is_allowed_if_the_clock_agrees_with_peers(mock_clock: Moc
 async def test_a_clock_that_is_hours_off_blocks_signing_and_says_why(
     mock_clock: MockClock, off_ms: int, way: str
 ) -> None:
-    hands = Hands()
+    hands = AdjustableClock()
     guard = ClockGuard(hands)
     true_ms = hands()
     hands.off_ms = off_ms
@@ -46,7 +48,7 @@ async def test_a_clock_that_is_hours_off_blocks_signing_and_says_why(
 
 
 async def test_one_lying_peer_out_of_three_has_no_effect(mock_clock: MockClock) -> None:
-    hands = Hands()
+    hands = AdjustableClock()
     guard = ClockGuard(hands)
     guard.heard("honest", hands())
     guard.heard("honest too", hands())
@@ -55,7 +57,7 @@ async def test_one_lying_peer_out_of_three_has_no_effect(mock_clock: MockClock) 
 
 
 async def test_a_clock_behind_the_newest_own_entry_blocks_signing(mock_clock: MockClock) -> None:
-    hands = Hands()
+    hands = AdjustableClock()
     guard = ClockGuard(hands)
     with pytest.raises(RefusedError, match="2 h behind this device's newest entry"):
         guard.check(hands() + 2 * HOUR_MS)
@@ -64,7 +66,7 @@ async def test_a_clock_behind_the_newest_own_entry_blocks_signing(mock_clock: Mo
 async def test_a_clock_jump_of_days_blocks_signing_until_a_peer_agrees(
     mock_clock: MockClock,
 ) -> None:
-    hands = Hands()
+    hands = AdjustableClock()
     guard = ClockGuard(hands)
     guard.heard("peer", hands())
     guard.check(None)
@@ -76,7 +78,7 @@ async def test_a_clock_jump_of_days_blocks_signing_until_a_peer_agrees(
 
 
 async def test_a_week_of_elapsed_time_is_not_a_jump(mock_clock: MockClock) -> None:
-    guard = ClockGuard(Hands())
+    guard = ClockGuard(AdjustableClock())
     guard.check(None)
     mock_clock.jump(7 * 24 * 3600)
     guard.check(None)
@@ -85,7 +87,7 @@ async def test_a_week_of_elapsed_time_is_not_a_jump(mock_clock: MockClock) -> No
 async def test_signing_resumes_once_the_user_confirms_that_the_clock_is_correct(
     mock_clock: MockClock,
 ) -> None:
-    hands = Hands()
+    hands = AdjustableClock()
     guard = ClockGuard(hands)
     guard.heard("peer", hands() + DAY_MS)
     assert guard.doubt(None) is not None
@@ -100,7 +102,7 @@ async def test_signing_resumes_once_the_user_confirms_that_the_clock_is_correct(
 async def test_the_clock_error_counts_disagreeing_peers_and_says_either_clock_may_be_wrong(
     mock_clock: MockClock, offsets_ms: list[int], peers: str
 ) -> None:
-    hands = Hands()
+    hands = AdjustableClock()
     guard = ClockGuard(hands)
     for number, offset_ms in enumerate(offsets_ms):
         guard.heard(f"peer {number}", hands() + offset_ms)

@@ -24,7 +24,7 @@ from passby.protocol.keys import SigningKey
 KEY = SigningKey(named("own"))
 
 
-class Failing(MemoryStore):
+class FailingStore(MemoryStore):
     """A store that fails on batches of several requests and on one author's chain."""
 
     damaged: bytes | None = None
@@ -41,8 +41,8 @@ class Failing(MemoryStore):
 
 
 @pytest.fixture
-def store() -> Failing:
-    return Failing()
+def store() -> FailingStore:
+    return FailingStore()
 
 
 def author(name: str) -> Author:
@@ -56,7 +56,7 @@ def frame(*records: Record) -> bytes:
 
 
 def test_an_invalid_frame_keeps_its_original_error_when_a_failed_batch_is_retried(
-    store: Failing,
+    store: FailingStore,
 ) -> None:
     writer = Writer(store, NoAppendGuard(), KEY.public)
     good, other = author("good"), author("other")
@@ -77,19 +77,19 @@ def test_an_invalid_frame_keeps_its_original_error_when_a_failed_batch_is_retrie
 
 
 def test_an_own_entry_that_succeeds_on_retry_is_not_reported_as_refused(
-    store: Failing,
+    store: FailingStore,
 ) -> None:
     writer = Writer(store, NoAppendGuard(), KEY.public)
     ada = author("ada")
 
-    def alone(view: View) -> list[Record]:
+    def compose_unless_batched(view: View) -> list[Record]:
         # This state is visible only inside the transaction that is rolled back.
         if view.head(ada.public) is not None and store.head(ada.public) is None:
             raise RefusedError("Ada was first.")
         genesis = Draft(EntryType.GENESIS, facts=(named("certificate"),))
         return compose(KEY, view, [genesis], NOW_MS, lambda size: b"s" * size)
 
-    own = OwnAppend(KEY.public, alone)
+    own = OwnAppend(KEY.public, compose_unless_batched)
     brought = [Admission(author(name).records, SignatureCheck.RUNS) for name in ("ada", "bob")]
     writer.serve([*brought, own])
     assert [record.entry.seq for record in own.outcome()] == [1]
@@ -97,7 +97,7 @@ def test_an_own_entry_that_succeeds_on_retry_is_not_reported_as_refused(
 
 
 def test_a_damaged_chain_does_not_fail_other_requests_in_its_batch(
-    store: Failing,
+    store: FailingStore,
 ) -> None:
     writer = Writer(store, NoAppendGuard(), KEY.public)
     broken, whole = author("broken"), author("whole")

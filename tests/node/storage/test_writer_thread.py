@@ -42,14 +42,14 @@ GENESIS = Draft(EntryType.GENESIS, facts=(named("certificate"),))
 WISH = Draft(EntryType.REQUEST, facts=(CELL, UNTIL_MS), payload=b"\x80")
 
 
-async def say(storage: SqliteStorage | InlineStorage, *drafts: Draft) -> list[Record]:
+async def append_drafts(storage: SqliteStorage | InlineStorage, *drafts: Draft) -> list[Record]:
     def make(view: View) -> list[Record]:
         return compose(KEY, view, drafts, NOW_MS, lambda size: b"s" * size)
 
     return await storage.append(OWN, make)
 
 
-def note(view: View, count: int = 1, at_ms: int = NOW_MS) -> list[Record]:
+def compose_entries(view: View, count: int = 1, at_ms: int = NOW_MS) -> list[Record]:
     opening = [] if view.head(OWN) else [GENESIS]
     drafts = [*opening, *[WISH] * count]
     return compose(KEY, view, drafts, at_ms, lambda size: b"s" * size)
@@ -63,7 +63,7 @@ def path(tmp_path: Path) -> Path:
 
 async def test_an_own_entry_is_on_disk_when_append_returns(path: Path) -> None:
     async with open_storage(path, OWN) as storage:
-        records = await say(storage, GENESIS, WISH)
+        records = await append_drafts(storage, GENESIS, WISH)
         beside = SqliteStore(path)
         assert beside.record(records[1].entry.id) == records[1]
         beside.close()
@@ -74,18 +74,18 @@ async def test_an_own_entry_is_on_disk_when_append_returns(path: Path) -> None:
 
 async def test_a_closed_ledger_is_a_single_file(path: Path) -> None:
     async with open_storage(path, OWN) as storage:
-        await say(storage, GENESIS, WISH)
+        await append_drafts(storage, GENESIS, WISH)
     assert [found.name for found in path.parent.glob("ledger.db*")] == ["ledger.db"]
 
 
 async def test_concurrent_appends_form_one_chain(path: Path) -> None:
     async with open_storage(path, OWN) as storage:
-        await say(storage, GENESIS)
+        await append_drafts(storage, GENESIS)
         made: list[int] = []
 
         async def task() -> None:
             for _ in range(5):
-                records = await say(storage, WISH)
+                records = await append_drafts(storage, WISH)
                 made.extend(record.entry.seq for record in records)
 
         async with trio.open_nursery() as nursery:
@@ -101,14 +101,14 @@ async def test_all_writes_complete_when_the_queue_overflows(path: Path) -> None:
     async with open_storage(path, OWN) as storage:
         outcomes: list[object] = []
 
-        async def bring(number: int) -> None:
+        async def admit_author(number: int) -> None:
             author = Author(str(number))
             author.genesis()
             outcomes.extend(await storage.admit(author.records, SignatureCheck.RUNS))
 
         async with trio.open_nursery() as nursery:
             for number in range(3 * WRITES_WAITING_MAX):
-                nursery.start_soon(bring, number)
+                nursery.start_soon(admit_author, number)
         assert all(isinstance(outcome, Append) for outcome in outcomes)
         assert storage.reader.counts().authors == 3 * WRITES_WAITING_MAX
 
@@ -121,7 +121,7 @@ async def test_an_invalid_frame_fails_only_its_own_sender(path: Path) -> None:
     results: list[object] = []
     async with open_storage(path, OWN) as storage:
 
-        async def bring(records: Sequence[Record]) -> None:
+        async def admit_author(records: Sequence[Record]) -> None:
             try:
                 results.append(await storage.admit(records, SignatureCheck.RUNS))
             except RemoteError as error:
@@ -129,7 +129,7 @@ async def test_an_invalid_frame_fails_only_its_own_sender(path: Path) -> None:
 
         async with trio.open_nursery() as nursery:
             for records in (good.records, bad.records, good.records):
-                nursery.start_soon(bring, records)
+                nursery.start_soon(admit_author, records)
         assert sum(isinstance(result, RemoteError) for result in results) == 1
         assert storage.reader.head(good.public) is not None
         assert storage.reader.head(bad.public) is None
@@ -139,9 +139,9 @@ async def test_reserving_more_than_the_stock_raises_in_the_caller_and_appends_no
     path: Path,
 ) -> None:
     async with open_storage(path, OWN) as storage:
-        await say(storage, GENESIS)
+        await append_drafts(storage, GENESIS)
         lot = Draft(EntryType.OFFER, facts=(CELL, UNTIL_MS), payload=b"\x80", move=OpenStock(5))
-        (offer,) = await say(storage, lot)
+        (offer,) = await append_drafts(storage, lot)
         reserve = Draft(
             EntryType.RESERVE,
             refs=(named("propose"), offer.entry.id),
@@ -149,7 +149,7 @@ async def test_reserving_more_than_the_stock_raises_in_the_caller_and_appends_no
             move=ReserveStock(offer.entry.seq, 6),
         )
         with pytest.raises(RefusedError, match="Not enough left: 5 available"):
-            await say(storage, reserve)
+            await append_drafts(storage, reserve)
         assert storage.reader.counts().entries == 2
 
 
@@ -165,12 +165,12 @@ async def test_an_exception_in_a_submitted_function_does_not_stop_the_writer_thr
             await storage.append(OWN, broken)
         with pytest.raises(ZeroDivisionError):
             await storage.call(broken)
-        await say(storage, GENESIS)
+        await append_drafts(storage, GENESIS)
 
 
-async def test_call_runs_a_function_against_the_writable_store(path: Path) -> None:
+async def test_storage_call_runs_a_function_with_write_access_to_the_store(path: Path) -> None:
     async with open_storage(path, OWN) as storage:
-        records = await say(storage, GENESIS, WISH)
+        records = await append_drafts(storage, GENESIS, WISH)
         assert await storage.call(lambda store: store.erase_payload(records[1].entry.id))
         held = storage.reader.record(records[1].entry.id)
         assert held is not None
@@ -179,7 +179,7 @@ async def test_call_runs_a_function_against_the_writable_store(path: Path) -> No
 
 async def test_a_full_disk_fails_the_write_but_not_the_node(path: Path) -> None:
     async with open_storage(path, OWN) as storage:
-        await say(storage, GENESIS)
+        await append_drafts(storage, GENESIS)
 
         def limit(store: SqliteStore, pages: int) -> None:
             assert isinstance(store, SqliteStore)
@@ -187,23 +187,23 @@ async def test_a_full_disk_fails_the_write_but_not_the_node(path: Path) -> None:
 
         await storage.call(lambda store: limit(store, 1))
         with pytest.raises(LocalError, match="No disk space is left"):
-            await say(storage, *[WISH] * 300)
+            await append_drafts(storage, *[WISH] * 300)
         await storage.call(lambda store: limit(store, 10**6))
-        await say(storage, WISH)
+        await append_drafts(storage, WISH)
         assert storage.reader.counts().entries == 2
 
 
 def test_a_write_that_hits_a_full_disk_does_not_fail_the_rest_of_its_batch(path: Path) -> None:
     store = SqliteStore(path)
     writer = Writer(store, NoAppendGuard(), OWN)
-    writer.serve([OwnAppend(OWN, note)])
+    writer.serve([OwnAppend(OWN, compose_entries)])
     pages = store._db.execute("PRAGMA page_count").fetchone()[0]
     store._db.execute(f"PRAGMA max_page_count={pages + 1}")
     ada = Author("ada")
     ada.genesis()
     for _ in range(200):
         ada.note(b"\xc4\xc8" + b"x" * 200)
-    large, small = Admission(ada.records, SignatureCheck.RUNS), OwnAppend(OWN, note)
+    large, small = Admission(ada.records, SignatureCheck.RUNS), OwnAppend(OWN, compose_entries)
     writer.serve([large, small])
     with pytest.raises(LocalError, match="No disk space"):
         large.outcome()
@@ -219,23 +219,23 @@ def test_requests_in_one_transaction_see_each_others_writes() -> None:
     ada.note()
     requests = [
         Admission(ada.records[:1], SignatureCheck.EACH),
-        OwnAppend(OWN, note),
+        OwnAppend(OWN, compose_entries),
         Admission(ada.records, SignatureCheck.EACH),
-        OwnAppend(OWN, note),
+        OwnAppend(OWN, compose_entries),
     ]
     writer.serve(requests)
     assert [type(outcome) for outcome in requests[2].outcome()] == [Duplicate, Append]
     assert [record.entry.seq for record in requests[3].outcome()] == [3]
 
 
-async def test_a_write_pending_at_shutdown_is_stored_exactly_if_it_is_acknowledged(
+async def test_a_write_pending_at_shutdown_is_stored_if_and_only_if_it_is_acknowledged(
     path: Path,
 ) -> None:
     records: list[Record] = []
     async with open_storage(path, OWN) as storage, trio.open_nursery() as nursery:
 
         async def last() -> None:
-            records.extend(await say(storage, GENESIS, WISH))
+            records.extend(await append_drafts(storage, GENESIS, WISH))
 
         nursery.start_soon(last)
         await trio.lowlevel.checkpoint()
@@ -259,7 +259,7 @@ async def test_opening_a_damaged_ledger_raises(garbage: Path) -> None:
 
 async def test_storage_without_a_writer_thread_stores_both_own_and_peers_entries() -> None:
     storage = InlineStorage(MemoryStore(), OWN)
-    await say(storage, GENESIS, WISH)
+    await append_drafts(storage, GENESIS, WISH)
     ada = Author("ada")
     ada.genesis()
     assert [type(o) for o in await storage.admit(ada.records, SignatureCheck.RUNS)] == [Append]
@@ -272,10 +272,10 @@ async def append(
 ) -> RefusedError | None:
     async with open_storage(path, OWN, machine=machine, system=system) as storage:
         if storage.refusal is None:
-            await storage.append(OWN, lambda view: note(view, count))
+            await storage.append(OWN, lambda view: compose_entries(view, count))
         else:
             with pytest.raises(RefusedError):
-                await storage.append(OWN, note)
+                await storage.append(OWN, compose_entries)
         return storage.refusal
 
 
@@ -345,7 +345,9 @@ async def test_a_recreated_container_can_append_despite_its_new_machine_id(home:
     assert "is a copy" in refusal.message
 
 
-async def test_a_clone_in_use_is_detected_by_the_entries_that_it_signs(home: Path) -> None:
+async def test_a_cloned_disk_is_detected_once_entries_signed_by_the_clone_arrive(
+    home: Path,
+) -> None:
     """A cloned disk cannot be recognised from its files or its machine id."""
     await append(home)
     shutil.copytree(home.parent, home.parent.parent / "clone")
@@ -353,13 +355,13 @@ async def test_a_clone_in_use_is_detected_by_the_entries_that_it_signs(home: Pat
     begin(clone.parent / "head.guard", "m")
     later_ms = time.time_ns() // 1_000_000 + 150_000
     async with open_storage(clone, OWN, machine="m") as storage:
-        await storage.append(OWN, lambda view: note(view, 1, later_ms))
+        await storage.append(OWN, lambda view: compose_entries(view, 1, later_ms))
         chain = storage.reader.log(OWN, None, 9)[::-1]
     async with open_storage(home, OWN, machine="m") as storage:
         assert storage.refusal is None
         await storage.admit(chain, SignatureCheck.RUNS)
         with pytest.raises(RefusedError, match="A copy of this data directory is in use"):
-            await storage.append(OWN, note)
+            await storage.append(OWN, compose_entries)
     assert "is missing" in str(await append(home))
 
 
@@ -386,7 +388,9 @@ async def test_a_node_that_lost_both_its_ledger_and_its_rollback_guard_refuses_t
         assert "is missing" in refusal.message
 
 
-async def test_a_ledger_restored_next_to_its_guard_can_append_after_catching_up(home: Path) -> None:
+async def test_an_old_ledger_restored_under_a_newer_guard_can_append_after_catching_up(
+    home: Path,
+) -> None:
     await append(home)
     backup(home, "backup")
     await append(home, 3)
@@ -396,10 +400,10 @@ async def test_a_ledger_restored_next_to_its_guard_can_append_after_catching_up(
     async with open_storage(home, OWN, machine="m") as storage:
         await storage.admit(chain[2:4], SignatureCheck.RUNS)
         with pytest.raises(RefusedError, match="ends at entry 4, but 5"):
-            await storage.append(OWN, note)
+            await storage.append(OWN, compose_entries)
         await storage.admit(chain[4:], SignatureCheck.RUNS)
         assert storage.refusal is None
-        (record,) = await storage.append(OWN, note)
+        (record,) = await storage.append(OWN, compose_entries)
         assert record.entry.seq == 6
     assert await append(home) is None
 
@@ -417,7 +421,7 @@ async def test_a_copied_directory_cannot_append_even_after_catching_up(
         await storage.admit(chain, SignatureCheck.RUNS)
         assert storage.reader.head(OWN) == Head(3, chain[2].entry.id, NOW_MS)
         with pytest.raises(RefusedError, match="is a copy"):
-            await storage.append(OWN, note)
+            await storage.append(OWN, compose_entries)
 
 
 async def test_a_node_that_cannot_append_still_stores_others_entries(home: Path) -> None:
@@ -441,14 +445,16 @@ async def test_confirming_the_chain_head_allows_appends_again_after_the_guard_fi
         with pytest.raises(RefusedError, match="should end at entry 7"):
             await storage.vouch(Head(7, named("later"), NOW_MS))
         await storage.vouch(head)
-        await storage.append(OWN, note)
+        await storage.append(OWN, compose_entries)
     assert await append(home) is None
 
 
 async def test_a_crash_between_the_commit_and_the_guard_write_is_tolerated(home: Path) -> None:
     await append(home)
     store = SqliteStore(home)
-    Writer(store, NoAppendGuard(), OWN).serve([OwnAppend(OWN, note), OwnAppend(OWN, note)])
+    Writer(store, NoAppendGuard(), OWN).serve(
+        [OwnAppend(OWN, compose_entries), OwnAppend(OWN, compose_entries)]
+    )
     store.close()
     assert await append(home) is None
     assert await append(home) is None
@@ -509,7 +515,7 @@ def test_a_failed_guard_write_fails_the_append_but_not_other_requests(
     writer = Writer(store, guard, OWN)
     ada = Author("ada")
     ada.genesis()
-    own, other = OwnAppend(OWN, note), Admission(ada.records, SignatureCheck.EACH)
+    own, other = OwnAppend(OWN, compose_entries), Admission(ada.records, SignatureCheck.EACH)
     writer.serve([own, other])
     with pytest.raises(LocalError, match="head guard"):
         own.outcome()

@@ -101,7 +101,7 @@ async def test_a_backlog_is_stored_in_short_transactions_and_reported(
     assert not any(task.is_bulk for tasks in node.transactions for task in tasks)
 
 
-async def test_after_a_slow_transaction_the_next_backlog_is_not_stored_by_bulk_ingest(
+async def test_a_node_that_recently_had_a_slow_transaction_does_not_use_bulk_ingest(
     autojump_clock: object, node: SlowNode
 ) -> None:
     await trio.sleep(5)
@@ -130,7 +130,7 @@ async def test_an_own_append_joins_the_next_transaction(
 
 
 @pytest.mark.parametrize("step", ["request", "acceptance", "unrelated"])
-async def test_only_steps_of_own_trades_overtake_the_backlog(
+async def test_only_entries_of_the_users_own_trades_skip_ahead_of_the_backlog(
     autojump_clock: object, node: SlowNode, step: str
 ) -> None:
     ben, shop = author("ben"), author("shop", 80)
@@ -173,7 +173,7 @@ async def test_downloads_use_at_most_two_bulk_transactions_at_once(
     assert [task.is_bulk for tasks in node.transactions for task in tasks] == [True, True]
 
 
-async def test_a_closed_session_discards_a_long_backlog(
+async def test_closing_a_sync_session_discards_its_queued_entries(
     autojump_clock: object, node: SlowNode
 ) -> None:
     shop = author("shop", 100)

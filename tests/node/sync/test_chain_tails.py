@@ -116,7 +116,9 @@ async def test_a_strangers_new_entries_displace_the_oldest_stored_ones_at_the_qu
     assert_audit_is_clean(ben)
 
 
-async def test_a_newcomer_can_trade_on_a_listing_in_the_tail(here: Street) -> None:
+async def test_a_new_node_that_stores_only_the_sellers_chain_tail_can_complete_a_trade(
+    here: Street,
+) -> None:
     ann, ben = await long_chain_beside_newcomer(here, 300)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
@@ -317,7 +319,7 @@ async def test_a_forged_chain_head_from_a_peer_does_not_hide_the_authors_listing
 
 
 @pytest.mark.parametrize("is_vouched", [True, False])
-async def test_a_few_new_entries_arrive_without_a_request_for_the_head(
+async def test_a_few_new_entries_are_synced_without_separately_verifying_the_chain_head(
     here: Street, *, is_vouched: bool
 ) -> None:
     ann, ben = await here.settle("ann", "ben")

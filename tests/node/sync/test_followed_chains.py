@@ -25,11 +25,11 @@ async def settle(lane: Street, **homes: int) -> list[Household]:
     return [await lane.open(name, home=home) for name, home in homes.items()]
 
 
-def holds(household: Household, other: Household) -> bool:
+def stores_chain_of(household: Household, other: Household) -> bool:
     return household.participant.chains.head_seq(other.author) > 0
 
 
-async def news_of(relay: Household, *others: Household) -> None:
+async def sync_marker(relay: Household, *others: Household) -> None:
     """Publish a marker listing on `relay`, and wait until `others` have synced up to it."""
     marker = await relay.list(name="Said last")
     readers = [other.participant.chains.reader for other in others]
@@ -102,18 +102,18 @@ async def test_chains_of_another_town_are_not_kept() -> None:
         await relay.join(here, there)
         lots = [await here.list(), await there.list()]
         await eventually(lambda: all(relay.has_lot(lot) for lot in lots))
-        await news_of(relay, here, there)
-        assert not holds(here, there)
-        assert not holds(there, here)
+        await sync_marker(relay, here, there)
+        assert not stores_chain_of(here, there)
+        assert not stores_chain_of(there, here)
 
 
-async def test_a_followed_author_is_fetched_at_once_and_pushed_from_then_on() -> None:
+async def test_following_an_author_syncs_their_existing_and_future_listings() -> None:
     async with street(MemoryMaker()) as lane:
         here, relay, there = await settle(lane, here=HOME, relay=FAR, there=AWAY)
         await relay.join(here, there)
         first = await there.list()
         await eventually(lambda: relay.has_lot(first))
-        await news_of(relay, here)
+        await sync_marker(relay, here)
         assert not here.has_lot(first)
         assert here.participant.following.add(there.author, here.clock())
         await eventually(lambda: here.has_lot(first))
@@ -122,7 +122,7 @@ async def test_a_followed_author_is_fetched_at_once_and_pushed_from_then_on() ->
         assert here.participant.following.remove(there.author)
         third = await there.list()
         await eventually(lambda: relay.has_lot(third))
-        await news_of(relay, here)
+        await sync_marker(relay, here)
         assert not here.has_lot(third)
         # Following again resumes from there, including after a restart.
         await here.restart(relay)
@@ -136,8 +136,8 @@ async def test_an_author_that_moves_into_a_cell_is_replicated_there_with_its_who
         await relay.join(here, mover)
         before = await mover.list()
         await eventually(lambda: relay.has_lot(before))
-        await news_of(relay, here)
-        assert not holds(here, mover)
+        await sync_marker(relay, here)
+        assert not stores_chain_of(here, mover)
         mover.home = HOME
         after = await mover.list()
         await eventually(lambda: here.has_lot(after))

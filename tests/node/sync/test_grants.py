@@ -63,7 +63,7 @@ async def test_a_request_made_offline_reaches_the_seller_despite_100_later_entri
 
 @pytest.mark.parametrize(("closed", "is_kept"), [(60, True), (HISTORY_MAX, False)])
 @story
-async def test_closed_listings_evict_an_older_open_listing_only_beyond_the_history_limit(
+async def test_an_old_open_listing_is_dropped_only_if_newer_closed_ones_exceed_the_history_limit(
     world, ann, ben, closed, is_kept
 ):
     async with visit(ann) as node:
@@ -108,7 +108,9 @@ async def test_a_full_storage_pool_for_community_members_evicts_its_largest_chai
     assert lot in world.hub.node.market.offers
 
 
-async def test_a_quota_grant_during_startup_does_not_stop_own_devices_being_recognised(monkeypatch):
+async def test_the_users_other_device_is_still_recognised_if_a_grant_changes_during_startup(
+    monkeypatch,
+):
     async with street(MemoryMaker()) as lane:
         laptop = await lane.open("laptop")
         phone = await lane.open("phone", of=laptop)

@@ -20,13 +20,13 @@ from passby.protocol.sync_messages import Feature, FrameKind, Hops, Scope, encod
 A, B, C = (bytes([number]) * 32 for number in (1, 2, 3))
 
 
-def listing(*authors: bytes) -> Scope:
+def scope_of(*authors: bytes) -> Scope:
     return Scope(bytes(32), None, frozenset(authors))
 
 
-def met(features: int = Feature.HOPS) -> tuple[SyncSession, SyncSession]:
-    teller = SyncSession(NETWORK, {}, lambda _: SEQ_MAX, Feature.HOPS, scope=listing(A, B))
-    hearer = SyncSession(NETWORK, {}, lambda _: SEQ_MAX, features, scope=listing(A, C))
+def connected_sessions(features: int = Feature.HOPS) -> tuple[SyncSession, SyncSession]:
+    teller = SyncSession(NETWORK, {}, lambda _: SEQ_MAX, Feature.HOPS, scope=scope_of(A, B))
+    hearer = SyncSession(NETWORK, {}, lambda _: SEQ_MAX, features, scope=scope_of(A, C))
     teller.hops.tell({A: 2, B: 3, C: 4})
     for _ in range(3):
         exchange(teller, hearer)
@@ -39,9 +39,9 @@ def exchange(teller: SyncSession, hearer: SyncSession) -> None:
 
 
 def test_hop_counts_are_sent_only_for_shared_authors_and_only_when_they_change() -> None:
-    teller, hearer = met()
+    teller, hearer = connected_sessions()
     assert hearer.hops.theirs == {A: 2}
-    hearer.rescope(listing(A, B))
+    hearer.rescope(scope_of(A, B))
     exchange(teller, hearer)
     assert hearer.hops.theirs == {A: 2, B: 3}
     teller.hops.tell({B: 3})
@@ -52,14 +52,14 @@ def test_hop_counts_are_sent_only_for_shared_authors_and_only_when_they_change()
 
 
 def test_hop_counts_are_not_sent_to_a_peer_that_does_not_support_them() -> None:
-    teller, _ = met(features=0)
+    teller, _ = connected_sessions(features=0)
     teller.hops.tell({A: 1})
     assert teller.data_to_send() == b""
 
 
 @pytest.mark.parametrize("size", [0, 32, 34, 33 * (SCOPE_AUTHORS_MAX + 1)])
 def test_a_malformed_hops_frame_is_refused(size: int) -> None:
-    assert refused(met()[1], frame(FrameKind.HOPS, bytes(size))) is Code.MALFORMED
+    assert refused(connected_sessions()[1], frame(FrameKind.HOPS, bytes(size))) is Code.MALFORMED
 
 
 async def row(here: Street) -> list[Household]:
@@ -76,7 +76,7 @@ def hops(homes: list[Household]) -> list[int | None]:
     return [home.participant.replication.ways.hops.get(homes[0].author) for home in homes[1:]]
 
 
-async def test_a_shorter_path_is_used_before_any_new_entry_and_dropped_when_it_breaks(
+async def test_a_node_switches_to_a_shorter_path_at_once_and_falls_back_when_a_path_breaks(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     async with street(MemoryMaker()) as here:

@@ -44,24 +44,26 @@ def head(at: Household, of: Household) -> int:
     return at.participant.chains.head_seq(of.author)
 
 
-def wanted(at: Household, of: Household) -> int:
+def wanted_seq(at: Household, of: Household) -> int:
     return at.participant.quotas.wanted_to(of.author)
 
 
 @pytest.mark.slow
-async def test_a_strangers_newest_entries_and_all_of_a_friends_are_stored(here: Street) -> None:
+async def test_a_friends_chain_is_stored_in_full_but_a_strangers_only_up_to_the_quota(
+    here: Street,
+) -> None:
     ann, ben, cyd = await here.settle("ann", "ben", "cyd")
     await ben.vouch(ann)
     await list_many(ann, 300)
     await eventually(lambda: held(ben, ann) == 301)
-    await eventually(lambda: head(cyd, ann) == wanted(cyd, ann) == 301)
+    await eventually(lambda: head(cyd, ann) == wanted_seq(cyd, ann) == 301)
     await eventually(lambda: held(cyd, ann) == UNVOUCHED_ENTRIES)
 
 
 async def test_a_strangers_chain_is_also_limited_in_bytes(here: Street) -> None:
     ann, ben = await here.settle("ann", "ben")
     await list_many(ann, 60, "x" * 1400)
-    await eventually(lambda: head(ben, ann) == wanted(ben, ann) == 61)
+    await eventually(lambda: head(ben, ann) == wanted_seq(ben, ann) == 61)
     size = ben.participant.chains.reader.footprint(ann.author).size
     assert UNVOUCHED_BYTES // 2 < size <= UNVOUCHED_BYTES
     assert held(ben, ann) < UNVOUCHED_ENTRIES
@@ -86,7 +88,7 @@ async def test_a_chain_over_the_stranger_quota_stops_syncing_while_its_vouch_is_
     await list_many(ann, 100)
     await eventually(lambda: held(ben, ann) == 101)
     await ben.participant.web_of_trust.vouch(ann.author, stands=False)
-    assert wanted(ben, ann) <= 101
+    assert wanted_seq(ben, ann) <= 101
     await ben.vouch(ann)
     await list_many(ann, 10)
     await eventually(lambda: held(ben, ann) == 111)

@@ -13,7 +13,7 @@ ROOM = 16 * CHAIN_WEIGHT_MIN
 NOW_MS = 10 * NEWCOMER_MS
 
 
-def come(
+def add_authors(
     crowd: StrangerPools, name: str, count: int, since_ms: int, chains: int = 1
 ) -> list[bytes]:
     """Add `count` authors, each with `chains` times the minimum chain weight."""
@@ -33,32 +33,32 @@ def make_room(crowd: StrangerPools) -> list[bytes]:
     return gone
 
 
-def test_a_flood_of_new_keys_evicts_new_keys_in_order_of_arrival() -> None:
+def test_a_flood_of_new_authors_evicts_the_earliest_of_them_and_no_long_known_author() -> None:
     crowd = StrangerPools([CELL])
-    known = come(crowd, "known", 8, 0)
-    flood = come(crowd, "new", 1000, NOW_MS)
+    known = add_authors(crowd, "known", 8, 0)
+    flood = add_authors(crowd, "new", 1000, NOW_MS)
     assert make_room(crowd) == flood[:-8]
     assert all(author in crowd for author in known)
 
 
 def test_long_known_authors_who_fill_the_storage_pool_are_evicted_for_newcomers() -> None:
     crowd = StrangerPools([CELL])
-    known = come(crowd, "known", 16, 0)
-    new = come(crowd, "new", 3, NOW_MS)
+    known = add_authors(crowd, "known", 16, 0)
+    new = add_authors(crowd, "new", 3, NOW_MS)
     assert make_room(crowd) == known[:3]
     assert all(author in crowd for author in new)
 
 
 def test_among_known_authors_the_largest_is_evicted_first() -> None:
     crowd = StrangerPools([CELL])
-    come(crowd, "small", 12, 0)
-    (large,) = come(crowd, "large", 1, 0, chains=6)
+    add_authors(crowd, "small", 12, 0)
+    (large,) = add_authors(crowd, "large", 1, 0, chains=6)
     assert make_room(crowd) == [large]
 
 
 def test_each_subscribed_cell_has_a_storage_pool_and_all_other_cells_share_one() -> None:
     crowd = StrangerPools([CELL])
-    come(crowd, "here", 16, 0)
+    add_authors(crowd, "here", 16, 0)
     crowd.weigh(b"moves", Footprint(0, None), 0)
     crowd.weigh(b"away", Footprint(0, OTHER), 0)
     assert crowd.held(OTHER) == crowd.held(None) == 2 * CHAIN_WEIGHT_MIN

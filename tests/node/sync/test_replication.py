@@ -36,11 +36,11 @@ async def strangers(here: Street) -> list[Household]:
 def published(home: Household, monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
     said, publish = [], home.network.publish
 
-    async def noted(topic: str, data: bytes) -> None:
+    async def recording_publish(topic: str, data: bytes) -> None:
         said.append(data)
         await publish(topic, data)
 
-    monkeypatch.setattr(home.network, "publish", noted)
+    monkeypatch.setattr(home.network, "publish", recording_publish)
     return said
 
 
@@ -66,9 +66,10 @@ async def test_new_entries_are_forwarded_without_gossip_and_only_within_the_quot
             )
 
 
-async def test_a_burst_of_more_entries_than_a_chain_subscription_covers_arrives_completely(
+async def test_a_burst_of_40_entries_reaches_a_peer_three_hops_away(
     autojump_clock: object,
 ) -> None:
+    """The burst is larger than the range of entries that one chain subscription covers."""
     async with street(MemoryMaker()) as here:
         ann, *_, dan = await strangers(here)
         async with trio.open_nursery() as nursery:

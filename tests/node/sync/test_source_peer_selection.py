@@ -53,7 +53,7 @@ async def test_a_peer_that_trickles_a_chain_is_replaced_as_its_source(
         await eventually(lambda: ben.has_lot(lot) and cat.has_lot(lot))
         trickles = Trickle(cat)
         await dan.join(cat)
-        here.nursery.start_soon(trickles.go_on, dan)
+        here.nursery.start_soon(trickles.run, dan)
         await eventually(lambda: dan.participant.chains.head_seq(ann.author) > 1)
         await dan.join(ben)
         await eventually(lambda: dan.has_lot(lot))
@@ -72,21 +72,21 @@ class Trickle:
         packed_run = chains.packed_run
         chains.packed_run = lambda author, seq, _to_seq, size: packed_run(author, seq, seq, size)  # type: ignore[method-assign]
 
-    async def go_on(self, to: Household) -> None:
+    async def run(self, to: Household) -> None:
         """Release one entry every EVERY_S."""
         links = self._who.participant.replication._links
         await eventually(lambda: to.network.peer_id in links)
         link = links[to.network.peer_id]
         next_wanted, last_s = link.session.next_wanted, -math.inf
 
-        def seldom() -> Wanted | None:
+        def throttled_next_wanted() -> Wanted | None:
             nonlocal last_s
             if trio.current_time() < last_s + self.EVERY_S:
                 return None
             last_s = trio.current_time()
             return next_wanted()
 
-        link.session.next_wanted = seldom  # type: ignore[method-assign]
+        link.session.next_wanted = throttled_next_wanted  # type: ignore[method-assign]
         while True:
             await trio.sleep(self.EVERY_S)
             link.ring()

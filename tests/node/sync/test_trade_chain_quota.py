@@ -57,7 +57,7 @@ async def flood(household: Household, like: Trade) -> None:
     await eventually(lambda: sum(head(household, c[0].entry.author) > 0 for c in chains) <= 8)
 
 
-async def test_a_flood_of_trade_chains_evicts_no_listings_authors_or_accepted_trades(
+async def test_a_flood_of_trade_chains_does_not_evict_listings_or_accepted_trades(
     lane, monkeypatch
 ):
     monkeypatch.setattr(quotas, "STRANGERS_BURST", 0)
@@ -78,7 +78,7 @@ async def test_a_flood_of_trade_chains_evicts_no_listings_authors_or_accepted_tr
     await eventually(lambda: cyd.has_lot(lot))
 
 
-async def test_a_bystander_evicts_a_trade_chain_with_its_seller_but_the_parties_retain_it(
+async def test_a_third_party_evicts_a_trade_chain_along_with_the_sellers_but_the_parties_keep_it(
     lane, monkeypatch
 ):
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
@@ -92,7 +92,7 @@ async def test_a_bystander_evicts_a_trade_chain_with_its_seller_but_the_parties_
     assert ben.trade(trade.id).state is ann.trade(trade.id).state is TradeState.CONFIRMED
 
 
-async def test_a_long_trade_chain_is_cut_off_and_keeps_its_proposal(lane, monkeypatch):
+async def test_an_overlong_trade_chain_is_truncated_but_keeps_its_proposal(lane, monkeypatch):
     monkeypatch.setattr(_trade_chain_quota, "UNRESERVED_BYTES", 2**20)
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
     records = trade_chain(await propose(ben, ann), proposals=100)

@@ -47,7 +47,7 @@ def head(household: Household, author: bytes) -> int:
     return household.participant.chains.head_seq(author)
 
 
-def named(household: Household) -> frozenset[bytes]:
+def scope_authors(household: Household) -> frozenset[bytes]:
     return household.participant.followed_chains.scope().authors
 
 
@@ -90,7 +90,9 @@ def copy_of(household: Household, *authors: bytes) -> MemoryStore:
     return store
 
 
-async def test_a_purchase_reaches_a_later_follower_of_the_seller_but_not_of_the_buyer(lane):
+async def test_a_trade_chain_syncs_to_followers_of_the_seller_but_not_to_followers_of_the_buyer(
+    lane,
+):
     ann, ben, relay = await lane.settle("ann", "ben", "relay")
     trade = await propose(ben, ann)
     cyd = await lane.open("cyd", home=AWAY)
@@ -123,24 +125,25 @@ async def test_nodes_unsubscribe_from_a_trade_chain_once_the_trade_is_settled(la
     await eventually(lambda: not any(chain in node.replication.eager.at for node in nodes))
 
 
-async def test_the_sync_scope_omits_the_trade_key_and_partners_in_subscribed_cells(lane):
+async def test_the_sync_scope_names_neither_the_trade_chain_nor_a_trade_partner_who_is_nearby(lane):
+    """A partner in a subscribed map cell is already covered by that cell."""
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
     await ann.vouch(cyd)
     for household in (ben, cyd):
         await household.list()
     await settled(ben, ann)
     await eventually(lambda: ben.participant.web_of_trust.has(cyd.author))
-    await eventually(lambda: (named(ann), named(ben)) == ({cyd.author}, set()))
+    await eventually(lambda: (scope_authors(ann), scope_authors(ben)) == ({cyd.author}, set()))
 
 
 @pytest.mark.usefixtures("public_trades")
 async def test_the_buyers_sync_scope_includes_the_seller_after_a_public_trade(lane):
     ann, ben = await lane.settle("ann", "ben")
     await settled(ben, ann)
-    await eventually(lambda: named(ben) == {ann.author})
+    await eventually(lambda: scope_authors(ben) == {ann.author})
 
 
-async def test_a_cancellation_is_unsent_until_a_peer_has_the_trade_chain(lane, monkeypatch):
+async def test_a_cancellation_is_marked_unsent_until_a_peer_has_received_it(lane, monkeypatch):
     monkeypatch.setattr("passby.node.trade._unsent_steps._RETRY_S", 0.05)
     ann, ben = await lane.settle("ann", "ben")
     trade = await propose(ben, ann)
@@ -249,16 +252,17 @@ async def test_a_backup_with_no_room_for_other_users_chains_still_restores_a_who
     assert (restored.state, restored.taker) == (TradeState.SETTLED, ben.author)
 
 
-async def test_the_sync_scope_omits_a_sellers_friend_without_listings_until_we_vouch_for_the_seller(
+async def test_a_sellers_friend_enters_the_buyers_sync_scope_only_once_the_buyer_vouches(
     lane,
 ):
+    """Trading with the seller is not enough. The friend has no listings."""
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
     await ann.vouch(cyd)
     await settled(ben, ann)
     await eventually(lambda: ben.participant.web_of_trust.has(cyd.author))
-    await eventually(lambda: (named(ann), named(ben)) == ({cyd.author}, set()))
+    await eventually(lambda: (scope_authors(ann), scope_authors(ben)) == ({cyd.author}, set()))
     await ben.vouch(ann)
-    await eventually(lambda: named(ben) == {ann.author, cyd.author})
+    await eventually(lambda: scope_authors(ben) == {ann.author, cyd.author})
 
 
 async def distant_pair(lane: Street) -> tuple[Household, Household]:
@@ -272,25 +276,25 @@ async def test_the_sync_scope_includes_a_distant_seller_during_a_trade_unless_a_
 ):
     ann, ben = await distant_pair(lane)
     trade = await propose(ben, ann)
-    await eventually(lambda: named(ben) == {ann.author})
+    await eventually(lambda: scope_authors(ben) == {ann.author})
     ben.participant.followed_chains.travel([topic_cell(HOME)])
-    assert not named(ben)
+    assert not scope_authors(ben)
     ben.participant.followed_chains.travel([])
-    assert named(ben) == {ann.author}
+    assert scope_authors(ben) == {ann.author}
     for state in STATES:
         await advance(ben, ann, trade.id, state)
-    await eventually(lambda: not named(ben))
+    await eventually(lambda: not scope_authors(ben))
     await ben.restart(ann)
     await eventually(lambda: ben.participant.web_of_trust.has(ann.author))
-    assert not named(ben)
+    assert not scope_authors(ben)
 
 
 async def test_the_sync_scope_includes_a_distant_lender_until_the_item_is_returned(lane):
     ann, ben = await distant_pair(lane)
     trade = await lent(ann, ben)
-    assert named(ben) == {ann.author}
+    assert scope_authors(ben) == {ann.author}
     await bring_back(ann, ben, trade)
-    await eventually(lambda: not named(ben))
+    await eventually(lambda: not scope_authors(ben))
 
 
 async def test_a_distant_seller_stays_in_the_sync_scope_for_a_month_after_a_request_expires(lane):
@@ -299,7 +303,7 @@ async def test_a_distant_seller_stays_in_the_sync_scope_for_a_month_after_a_requ
     lane.pass_time(10 * DAY_MS, ann, ben)
     await ben.restart()
     await ben.sees(trade.id, TradeState.LAPSED)
-    await eventually(lambda: named(ben) == {ann.author})
+    await eventually(lambda: scope_authors(ben) == {ann.author})
     lane.pass_time(30 * DAY_MS, ben)
     await ben.list()
-    await eventually(lambda: not named(ben))
+    await eventually(lambda: not scope_authors(ben))

@@ -205,8 +205,8 @@ class Run:
         except RevealError:  # the user would be asked first
             self.counts["would reveal the buyer"] += 1
         except (RefusedError, UsageError):
-            # These also depend on a code, a sum, or the limit on a stranger's reservations. A money
-            # receipt needs the opening.
+            # These steps can also be refused because of a pickup code, an amount, or the limit on a
+            # stranger's reservations. "paid" fails if the device does not know the private buyer.
             lacks_opening = name == "paid" and json["taker_name"] == "Private buyer"
             if name not in ("accept", "handover", "return", "refund") and not lacks_opening:
                 raise

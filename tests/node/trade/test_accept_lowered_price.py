@@ -27,7 +27,7 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
-async def asked(ann: Household, ben: Household, **changes: Any) -> tuple[bytes, bytes]:
+async def request_then_edit(ann: Household, ben: Household, **changes: Any) -> tuple[bytes, bytes]:
     """Have Ben request Ann's €15 offer, then edit it. Return the new offer's and trade's ids."""
     lot = await ann.list(name="Curtains", unit="H87", amount=1, price=PRICE)
     await eventually(lambda: ben.has_lot(lot))
@@ -36,7 +36,7 @@ async def asked(ann: Household, ben: Household, **changes: Any) -> tuple[bytes, 
     return await ann.participant.own_offers.change(lot, changes), trade.id
 
 
-def agreed(who: Household) -> list[int]:
+def amounts_owed(who: Household) -> list[int]:
     """Return the amount owed in each confirmed trade."""
     trades = [
         one
@@ -55,12 +55,12 @@ def trades_of(who: Household) -> TradesApi:
 @pytest.mark.slow
 async def test_accepting_after_a_price_cut_trades_at_the_lower_price(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    lot, before = await asked(ann, ben, price={**PRICE, "minor": 1300})
+    lot, before = await request_then_edit(ann, ben, price={**PRICE, "minor": 1300})
     await eventually(lambda: ben.has_lot(lot))
     for _ in range(2):  # a second tap changes nothing
         with pytest.raises(LoweredPriceError):
             await ann.participant.trading.trade_service.accept(before)
-    await eventually(lambda: agreed(ann) == agreed(ben) == [1300])
+    await eventually(lambda: amounts_owed(ann) == amounts_owed(ben) == [1300])
     taken_back = await ben.sees(before, TradeState.CANCELLED)
     assert list(taken_back.called_off_freely(ben.participant.chains.sealed)) == []
     instead = ann.participant.trading.lowered_price_acceptor.instead_of(
@@ -72,11 +72,11 @@ async def test_accepting_after_a_price_cut_trades_at_the_lower_price(lane: Stree
 
 async def test_accepting_again_from_a_stale_page_changes_nothing(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    lot, before = await asked(ann, ben, price={**PRICE, "minor": 1300})
+    lot, before = await request_then_edit(ann, ben, price={**PRICE, "minor": 1300})
     await eventually(lambda: ben.has_lot(lot))
     with pytest.raises(LoweredPriceError):
         await ann.participant.trading.trade_service.accept(before)
-    await eventually(lambda: agreed(ann) == [1300])
+    await eventually(lambda: amounts_owed(ann) == [1300])
     await ann.sees(before, TradeState.CANCELLED)
     after = await trades_of(ann).step(before.hex(), "accept", StepBody())
     assert (after["id"] != before.hex(), after["state"]) == (True, "CONFIRMED")
@@ -110,26 +110,28 @@ async def test_a_buyer_who_was_offline_also_pays_the_lower_price(lane: Street) -
         await ann.participant.trading.trade_service.accept(before.id)
     await ben.start()
     await ben.join(ann)
-    await eventually(lambda: agreed(ann) == agreed(ben) == [1300])
+    await eventually(lambda: amounts_owed(ann) == amounts_owed(ben) == [1300])
 
 
 async def test_accepting_after_a_price_rise_keeps_the_requested_price(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    _, before = await asked(ann, ben, price={**PRICE, "minor": 2000})
+    _, before = await request_then_edit(ann, ben, price={**PRICE, "minor": 2000})
     await ann.participant.trading.trade_service.accept(before)
-    await eventually(lambda: agreed(ben) == [1500])
+    await eventually(lambda: amounts_owed(ben) == [1500])
 
 
-async def test_the_buyer_must_decide_if_the_pickup_location_changed_too(lane: Street) -> None:
+async def test_a_price_cut_needs_the_buyers_consent_if_the_pickup_location_changed_too(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     place = cell_text(cell_at(52.36, 4.91))
-    lot, before = await asked(ann, ben, price={**PRICE, "minor": 1300}, cell=place)
+    lot, before = await request_then_edit(ann, ben, price={**PRICE, "minor": 1300}, cell=place)
     with pytest.raises(LoweredPriceError):
         await ann.participant.trading.trade_service.accept(before)
     await eventually(
         lambda: any(one.body.text is None for one in ben.participant.trading.quotes.open())  # type: ignore[union-attr]
     )
     assert ben.participant.trading.trade_service.trade(before).state is TradeState.PROPOSED
-    assert agreed(ben) == []
+    assert amounts_owed(ben) == []
     await ben.participant.trading.trade_service.propose(lot, 1, quoted_minor=1300)
-    await eventually(lambda: agreed(ann) == [1300])
+    await eventually(lambda: amounts_owed(ann) == [1300])

@@ -41,7 +41,7 @@ async def send_photo(sender, recipient, about, number=0):
     return sender.node.messenger.send(recipient.key.public, MessageKind.SAY, about, body)
 
 
-async def sees(household, number=0):
+async def has_photo(household, number=0):
     return await household.node.part(ChatPhotos).jpeg(picture(number)) == jpeg(number)
 
 
@@ -78,11 +78,11 @@ async def test_chat_photos_arrive_both_ways_and_the_mailbox_node_cannot_read_the
     (mail,) = held_photos(world.hub)
     assert jpeg(0)[-40:] not in world.hub.node.mailbox_server.room.sealed(mail)
     async with visit(ann, after_h=100):
-        assert await sees(ann)
+        assert await has_photo(ann)
         assert notices(ann) == ["Message from Ben about “Brake fluid DOT 4”: Photo: The label"]
         await send_photo(ann, ben, lot, 1)
     async with visit(ben):
-        assert await sees(ben, 1)
+        assert await has_photo(ben, 1)
         assert deliveries(ben, lot)[0] == "sent"
     assert world.hub.node.mailbox_server.room.all() == []
 
@@ -96,7 +96,7 @@ async def test_a_neighbour_delivers_a_stored_chat_photo_after_restarting(world, 
     async with visit(cem), visit(ben):
         await send_photo(ben, ann, lot)
     async with visit(cem), visit(ann):
-        assert await sees(ann)
+        assert await has_photo(ann)
 
 
 @story
@@ -109,7 +109,7 @@ async def test_a_chat_photo_is_forwarded_through_a_node_whose_mailbox_is_off(wor
             assert not ben.node.messenger.is_here(ann.key.public)
             await send_photo(ben, ann, lot)
         world.running.append(ann)
-        assert await sees(ann)
+        assert await has_photo(ann)
 
 
 @pytest.mark.parametrize("setup", ALWAYS_ON)
@@ -141,7 +141,7 @@ async def test_both_users_other_devices_get_the_photo(world, ann, ben):
     for device, state in ((ann, "in"), (anns_phone, "in"), (bens_phone, "sent")):
         async with visit(device):
             await trio.sleep(60)
-            assert await sees(device)
+            assert await has_photo(device)
             assert states(device, lot) == [state]
     assert deliveries(bens_phone, lot) == ["unknown"]
     assert notices(anns_phone) == ["Message from Ben about “Brake fluid DOT 4”: Photo: The label"]
@@ -158,7 +158,7 @@ async def test_a_newly_added_device_receives_earlier_chat_photos_marked_as_read(
     async with visit(ann):
         pass
     async with visit(phone) as node:
-        assert await sees(phone)
+        assert await has_photo(phone)
         assert [stored.unread for stored in node.messenger.about(lot)] == [False]
         assert notices(phone) == []
         assert node.names.of(ben.key.public) == "Ben"
@@ -177,10 +177,10 @@ async def test_photos_for_an_offline_recipient_do_not_block_other_photos_and_arr
     async with visit(ben, after_h=1):
         await send_photo(ben, ann, anns_lot, 2)
     async with visit(ann):
-        assert await sees(ann, 2)
+        assert await has_photo(ann, 2)
     async with visit(ben), visit(cem):
         await trio.sleep(60)
-        assert [await sees(cem, number) for number in (0, 1)] == [True, True]
+        assert [await has_photo(cem, number) for number in (0, 1)] == [True, True]
 
 
 @story
@@ -223,7 +223,7 @@ async def test_a_stranger_who_sends_too_many_photos_evicts_only_their_own_photos
                 await send_photo(sender, ann, about, number)
         async with visit(ann):
             pass
-    assert [number for number in range(10) if await sees(ann, number)] == [0, 1, 7, 8, 9]
+    assert [number for number in range(10) if await has_photo(ann, number)] == [0, 1, 7, 8, 9]
     assert len(files(world, ann)) == 5
 
 
@@ -244,5 +244,5 @@ async def test_a_mailbox_at_its_photo_limit_still_accepts_a_photo_for_an_open_tr
         write(ben, ann, trade, "Or seven?")
     assert len(held_photos(world.hub)) == 4
     async with visit(ann):
-        assert await sees(ann)
+        assert await has_photo(ann)
         assert states(ann, trade).count("in") == 3

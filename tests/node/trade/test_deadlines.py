@@ -42,7 +42,7 @@ async def test_a_request_and_its_acceptance_suffice_to_get_the_address_and_a_val
     assert received(ben, trade) == [ann.address]
     assert notices(ben) == [ACCEPTED]
     await trio.sleep(3 * 24 * 3600)
-    async with ann.online() as node:  # she enters the code before her node has synced
+    async with ann.online() as node:  # the seller enters the code before her node has synced
         assert (
             await node.trading.trade_service.handover(trade, code, None)
         ).state is TradeState.IN_CUSTODY
@@ -107,9 +107,10 @@ async def test_an_accepted_trade_that_the_buyer_never_confirms_lapses_at_the_pic
 
 
 @story
-async def test_overdue_stock_stays_reserved_if_the_synced_peer_lacks_the_buyers_confirmation(
+async def test_an_overdue_reservation_is_not_released_while_the_buyers_confirmation_may_exist(
     world, ann, ben
 ):
+    """The confirmation is in an unreachable mailbox, and the only connected peer lacks it."""
     trade = await accepted(ann, ben, pickup_h=20)
     code = await code_of(ben, trade)
     world.network.partition([[world.hub.node.network.peer_id]])
@@ -137,7 +138,9 @@ async def test_a_buyer_who_returns_after_a_week_is_notified_only_of_the_acceptan
 
 
 @story
-async def test_a_seller_is_told_about_a_request_that_she_missed(world, ann, ben):
+async def test_a_seller_is_notified_of_a_request_that_expired_while_she_was_offline(
+    world, ann, ben
+):
     await requested(ann, ben)
     async with visit(ann, after_h=8 * 24):
         expected = f"Ben requested {TITLE}, but the request expired before you replied."
@@ -175,13 +178,13 @@ async def test_a_sellers_estimated_response_time_ignores_requests_from_the_last_
     assert may_be_slow(hub.chains, ann.key.public, hub.clock())
     await trio.sleep(8 * 24 * 3600)
     await requested(ann, ben)
-    await trio.sleep(3 * 24 * 3600)  # she is away
+    await trio.sleep(3 * 24 * 3600)  # the seller is away
     assert may_be_slow(hub.chains, ann.key.public, hub.clock()) is is_slow
 
 
 @pytest.mark.parametrize("setup", [Setup.COMMUNITY])
 @story
-async def test_expired_reservations_are_released_in_short_sessions_if_the_mailbox_is_unreachable(
+async def test_a_node_online_only_briefly_still_releases_expired_reservations_without_its_mailbox(
     world, ann, ben, setup
 ):
     trade = await accepted(ann, ben, pickup_h=24)

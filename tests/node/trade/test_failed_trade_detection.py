@@ -40,7 +40,7 @@ class Listener:
     def __init__(self, household: Household) -> None:
         self._events = household.participant.events.listen()
 
-    def heard(self) -> list[dict[str, Any]]:
+    def pop_events(self) -> list[dict[str, Any]]:
         """Return the failed-trade events received since the last call."""
         found: list[dict[str, Any]] = []
         while True:
@@ -51,15 +51,15 @@ class Listener:
             if event["kind"] == "ended":
                 found.append(event)
 
-    async def hears(self) -> tuple[str, str]:
+    async def next_event(self) -> tuple[str, str]:
         """Wait for a failed-trade event and return its reason and text."""
         found: list[dict[str, Any]] = []
 
-        def look() -> bool:
-            found.extend(self.heard())
+        def has_event() -> bool:
+            found.extend(self.pop_events())
             return bool(found)
 
-        await eventually(look)
+        await eventually(has_event)
         (event,) = found
         return event["why"], event["text"]
 
@@ -83,7 +83,7 @@ def record_of(household: Household, lot: bytes) -> Record:
     return record
 
 
-def shown(household: Household) -> list[str]:
+def status_messages(household: Household) -> list[str]:
     """Return the failed-trade messages that `passby status` shows."""
     return [ending.text for ending in household.participant.trading.failed_trades.lately()]
 
@@ -94,15 +94,15 @@ async def test_a_decline_notifies_the_buyer_once_and_not_the_seller(lane: Street
     _, trade = await ask(bo, kim)
     await kim.participant.trading.trade_service.cancel(trade)
     said = "kim declined your request for “Drill”."
-    assert await at_bos.hears() == ("declined", said)
-    assert shown(bo) == [said]
+    assert await at_bos.next_event() == ("declined", said)
+    assert status_messages(bo) == [said]
     bo.look_at_the_clock()
     # Once this later event arrives, the earlier trade has been processed.
     _, other = await ask(bo, kim, name="Saw")
     await kim.participant.trading.trade_service.cancel(other)
-    assert await at_bos.hears() == ("declined", "kim declined your request for “Saw”.")
-    assert at_kims.heard() == []
-    assert shown(kim) == []
+    assert await at_bos.next_event() == ("declined", "kim declined your request for “Saw”.")
+    assert at_kims.pop_events() == []
+    assert status_messages(kim) == []
 
 
 async def test_an_unanswered_request_is_reported_as_failed(lane: Street) -> None:
@@ -112,14 +112,14 @@ async def test_an_unanswered_request_is_reported_as_failed(lane: Street) -> None
     await kim.stop()
     lane.pass_time(7 * DAY_MS + 1000, bo)
     said = "Your request for “Drill” expired. No reply from kim arrived in time."
-    assert await at_bos.hears() == ("unanswered", said)
+    assert await at_bos.next_event() == ("unanswered", said)
     # It is still shown the next day, even after a restart, and then disappears.
     await bo.restart(cem)
     again = Listener(bo)
-    await eventually(lambda: shown(bo) == [said])
-    assert again.heard() == []
+    await eventually(lambda: status_messages(bo) == [said])
+    assert again.pop_events() == []
     lane.pass_time(ENDINGS_SHOWN_MS, bo)
-    assert shown(bo) == []
+    assert status_messages(bo) == []
 
 
 @pytest.mark.slow
@@ -130,11 +130,11 @@ async def test_a_waiting_buyer_is_notified_if_the_item_is_withdrawn_or_sold(
     at_bos = Listener(bo)
     desk, _ = await ask(bo, kim, name="Desk")
     await close(kim.participant.chains, record_of(kim, desk))
-    assert await at_bos.hears() == ("gone", "“Desk” is no longer available.")
+    assert await at_bos.next_event() == ("gone", "“Desk” is no longer available.")
     drill, _ = await ask(bo, kim)
     cems = await ask_for(cem, kim, drill)
     await kim.participant.trading.trade_service.accept(cems)
-    assert await at_bos.hears() == ("gone", "“Drill” has gone to somebody else.")
+    assert await at_bos.next_event() == ("gone", "“Drill” has gone to somebody else.")
 
 
 @pytest.mark.slow
@@ -148,14 +148,14 @@ async def test_a_buyer_is_told_an_item_is_unavailable_while_paused_but_not_after
     cheaper = await offers.change(changed, {"price": DRILL["price"] | {"minor": 400}})
     paused, trade = await ask(bo, kim)
     await offers.pause(paused)
-    assert await at_bos.hears() == ("gone", "“Drill” is temporarily unavailable.")
+    assert await at_bos.next_event() == ("gone", "“Drill” is temporarily unavailable.")
     await offers.resume(paused)
-    await eventually(lambda: shown(bo) == [])
+    await eventually(lambda: status_messages(bo) == [])
     await kim.participant.trading.trade_service.accept(trade)
     await bo.sees(trade, TradeState.CONFIRMED)
-    assert at_bos.heard() == []
+    assert at_bos.pop_events() == []
     await close(kim.participant.chains, record_of(kim, cheaper))
-    assert await at_bos.hears() == ("gone", "“Lamp” is no longer available.")
+    assert await at_bos.next_event() == ("gone", "“Lamp” is no longer available.")
 
 
 @pytest.mark.slow
@@ -164,18 +164,18 @@ async def test_the_seller_is_notified_when_the_buyer_withdraws(lane: Street) -> 
     at_kims, at_bos = Listener(kim), Listener(bo)
     lot, trade = await ask(bo, kim)
     await bo.participant.trading.trade_service.cancel(trade)
-    assert await at_kims.hears() == ("withdrawn", "bo withdrew their request for “Drill”.")
+    assert await at_kims.next_event() == ("withdrawn", "bo withdrew their request for “Drill”.")
     trade = await ask_for(bo, kim, lot)
     await kim.participant.trading.trade_service.accept(trade)
     for household in (kim, bo):
         await household.sees(trade, TradeState.CONFIRMED)
     await bo.participant.trading.trade_service.cancel(trade)
-    assert await at_kims.hears() == ("called-off", "bo cancelled the pickup of “Drill”.")
-    assert at_bos.heard() == []
+    assert await at_kims.next_event() == ("called-off", "bo cancelled the pickup of “Drill”.")
+    assert at_bos.pop_events() == []
 
 
 @pytest.mark.slow
-async def test_cancelled_and_unconfirmed_reservations_are_reported(
+async def test_the_other_party_is_notified_of_a_cancelled_or_unconfirmed_reservation(
     lane: Street, monkeypatch
 ) -> None:
     monkeypatch.setattr("passby.node.sync._progress._DISCOVERY_S", 0)
@@ -187,7 +187,7 @@ async def test_cancelled_and_unconfirmed_reservations_are_reported(
     await bo.start()
     at_bos = Listener(bo)
     await bo.join(kim)
-    assert await at_bos.hears() == (
+    assert await at_bos.next_event() == (
         "withdrawn",
         "kim cancelled your reservation of “Drill”.",
     )
@@ -197,10 +197,10 @@ async def test_cancelled_and_unconfirmed_reservations_are_reported(
     await kim.participant.trading.trade_service.accept(trade)
     lane.pass_time(14 * DAY_MS + 1000, kim, cem)
     words = "No confirmation from bo arrived in time, so “Drill” is available again."
-    assert await at_kims.hears() == ("unanswered", words)
+    assert await at_kims.next_event() == ("unanswered", words)
     await bo.start()
     await bo.join(kim)
-    await eventually(lambda: any("request it again" in text for text in shown(bo)))
+    await eventually(lambda: any("request it again" in text for text in status_messages(bo)))
 
 
 async def test_repeated_requests_and_withdrawals_do_not_hide_other_failed_trades(
@@ -210,7 +210,7 @@ async def test_repeated_requests_and_withdrawals_do_not_hide_other_failed_trades
     lot, trade = await ask(bo, kim)
     await bo.participant.trading.trade_service.cancel(trade)
     said = "bo withdrew their request for “Drill”."
-    await eventually(lambda: shown(kim) == [said])
+    await eventually(lambda: status_messages(kim) == [said])
     fickle, now_ms = Author("fickle"), kim.clock()
     fickle.genesis()
     for _ in range(ENDINGS_KEPT_MAX + 10):
@@ -225,7 +225,7 @@ async def test_repeated_requests_and_withdrawals_do_not_hide_other_failed_trades
     endings = kim.participant.trading.failed_trades._ended
     await eventually(lambda: len(endings) == ENDINGS_KEPT_MAX)
     assert trade in endings
-    assert said in shown(kim)
+    assert said in status_messages(kim)
 
 
 @pytest.mark.slow
@@ -242,5 +242,5 @@ async def test_an_item_reserved_for_the_buyer_is_not_reported_to_them_as_unavail
         moved.set()
         # Wait for one more check after that.
         await eventually(lambda: bo.participant.trading.failed_trades._moved is not moved)
-        assert at_bos.heard() == []
+        assert at_bos.pop_events() == []
     await bo.sees(trade, TradeState.CONFIRMED)

@@ -30,12 +30,12 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
-def desk_of(household: Household) -> TradesApi:
+def trades_api(household: Household) -> TradesApi:
     node = household.participant
     return TradesApi(node, MessagesApi(node), WitnessesApi(node))
 
 
-def asks(household: Household, request: bytes) -> bool:
+def has_request(household: Household, request: bytes) -> bool:
     return request in household.participant.market.requests
 
 
@@ -49,7 +49,7 @@ async def handed_over(
         await household.sees(trade, TradeState.CONFIRMED)
     await lister.participant.trading.trade_service.handover(trade, taker.code(trade), amount)
     await taker.sees(trade, TradeState.IN_CUSTODY)
-    await desk_of(taker).step(proposed["id"], "receive", StepBody())
+    await trades_api(taker).step(proposed["id"], "receive", StepBody())
 
 
 @pytest.mark.slow
@@ -57,12 +57,12 @@ async def test_a_wanted_listing_is_closed_once_the_goods_are_received(lane: Stre
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
-    await eventually(lambda: ben.has_lot(lot) and asks(ben, request))
-    proposed = await desk_of(ben).propose(ProposeBody(lot.hex()))
+    await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
+    proposed = await trades_api(ben).propose(ProposeBody(lot.hex()))
     assert proposed["request"] == request.hex()
     assert proposed["legs"][0]["amount"] == 473
     await handed_over(ann, ben, proposed)
-    await eventually(lambda: not asks(ben, request) and not asks(ann, request))
+    await eventually(lambda: not has_request(ben, request) and not has_request(ann, request))
 
 
 @pytest.mark.slow
@@ -70,11 +70,11 @@ async def test_a_wanted_listing_stays_open_until_the_full_amount_is_received(lan
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
-    await eventually(lambda: ben.has_lot(lot) and asks(ben, request))
-    await handed_over(ann, ben, await desk_of(ben).propose(ProposeBody(lot.hex(), 400)))
-    assert asks(ben, request)
-    await handed_over(ann, ben, await desk_of(ben).propose(ProposeBody(lot.hex(), 73)))
-    await eventually(lambda: not asks(ben, request))
+    await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
+    await handed_over(ann, ben, await trades_api(ben).propose(ProposeBody(lot.hex(), 400)))
+    assert has_request(ben, request)
+    await handed_over(ann, ben, await trades_api(ben).propose(ProposeBody(lot.hex(), 73)))
+    await eventually(lambda: not has_request(ben, request))
 
 
 async def test_a_match_is_capped_at_the_offers_per_person_limit(
@@ -84,10 +84,12 @@ async def test_a_match_is_capped_at_the_offers_per_person_limit(
     request = await ben.list(**WANTED)
     swap = [{"category": "other", "unit": "H87", "amount": 1}]
     shared, swapped = await ann.list(per_person=100), await ann.list(price=FREE, swap=swap)
-    await eventually(lambda: ben.has_lot(shared) and ben.has_lot(swapped) and asks(ben, request))
+    await eventually(
+        lambda: ben.has_lot(shared) and ben.has_lot(swapped) and has_request(ben, request)
+    )
     matches = ben.participant.market.matches(request, 9)
     assert [(match.offer.id, match.amount) for match in matches] == [(shared, 100)]
-    proposed = await desk_of(ben).propose(ProposeBody(shared.hex(), request=request.hex()))
+    proposed = await trades_api(ben).propose(ProposeBody(shared.hex(), request=request.hex()))
     assert proposed["legs"][0]["amount"] == 100
 
 
@@ -98,14 +100,14 @@ async def test_a_wanted_listing_stays_open_for_the_remainder_after_a_partial_han
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
-    await eventually(lambda: ben.has_lot(lot) and asks(ben, request))
-    await handed_over(ann, ben, await desk_of(ben).propose(ProposeBody(lot.hex())), 200)
-    assert asks(ben, request)
+    await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
+    await handed_over(ann, ben, await trades_api(ben).propose(ProposeBody(lot.hex())), 200)
+    assert has_request(ben, request)
     await eventually(lambda: ben.remaining(lot) == BRAKE_FLUID["amount"] - 200)
-    rest = await desk_of(ben).propose(ProposeBody(lot.hex()))
+    rest = await trades_api(ben).propose(ProposeBody(lot.hex()))
     assert (rest["request"], rest["legs"][0]["amount"]) == (request.hex(), 273)
     await handed_over(ann, ben, rest)
-    await eventually(lambda: not asks(ben, request))
+    await eventually(lambda: not has_request(ben, request))
 
 
 async def test_accepting_a_quote_for_a_different_product_does_not_fulfil_the_wanted_listing(
@@ -114,7 +116,7 @@ async def test_accepting_a_quote_for_a_different_product_does_not_fulfil_the_wan
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED | {"name": "Ladder"})
     lot = await ann.list()
-    await eventually(lambda: ben.has_lot(lot) and asks(ann, request))
+    await eventually(lambda: ben.has_lot(lot) and has_request(ann, request))
     about, own = (ann.participant.chains.reader.record(one) for one in (request, lot))
     assert about is not None
     assert own is not None
@@ -123,7 +125,7 @@ async def test_accepting_a_quote_for_a_different_product_does_not_fulfil_the_wan
     )
     await eventually(lambda: len(ben.participant.trading.quotes.open()) == 1)
     [message] = ben.participant.trading.quotes.open()
-    assert (await desk_of(ben).propose(ProposeBody(quote=message.id.hex())))["request"] is None
+    assert (await trades_api(ben).propose(ProposeBody(quote=message.id.hex())))["request"] is None
 
 
 async def test_a_purchase_is_linked_to_the_users_wanted_listing_among_a_thousand_by_others(
@@ -132,7 +134,7 @@ async def test_a_purchase_is_linked_to_the_users_wanted_listing_among_a_thousand
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
-    await eventually(lambda: ben.has_lot(lot) and asks(ben, request))
+    await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
     requests = ben.participant.market.requests
     own = requests.get(request)
     assert own is not None
@@ -140,7 +142,7 @@ async def test_a_purchase_is_linked_to_the_users_wanted_listing_among_a_thousand
     for number in range(API_LIST_MAX):
         other = {"id": number.to_bytes(32), "author": bytes(32), "price": dearer}
         requests.insert(msgspec.structs.replace(own, **other))
-    proposed = await desk_of(ben).propose(ProposeBody(lot.hex()))
+    proposed = await trades_api(ben).propose(ProposeBody(lot.hex()))
     assert proposed["request"] == request.hex()
 
 
@@ -150,9 +152,9 @@ async def test_proposing_a_zero_amount_is_refused_even_if_a_wanted_listing_has_a
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
-    await eventually(lambda: ben.has_lot(lot) and asks(ben, request))
+    await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
     with pytest.raises(RefusedError):
-        await desk_of(ben).propose(ProposeBody(lot.hex(), 0))
+        await trades_api(ben).propose(ProposeBody(lot.hex(), 0))
 
 
 async def test_a_purchase_is_not_linked_to_a_wanted_listing_if_ambiguous_or_the_user_opts_out(
@@ -161,18 +163,18 @@ async def test_a_purchase_is_not_linked_to_a_wanted_listing_if_ambiguous_or_the_
     ann, ben = await lane.settle("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
-    await eventually(lambda: ben.has_lot(lot) and asks(ben, request))
-    desk = desk_of(ben)
+    await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
+    desk = trades_api(ben)
     assert (await desk.propose(ProposeBody(lot.hex(), request="")))["request"] is None
     other = await ben.list(**WANTED)
-    await eventually(lambda: asks(ben, other))
+    await eventually(lambda: has_request(ben, other))
     assert (await desk.propose(ProposeBody(lot.hex())))["request"] is None
     named = await desk.propose(ProposeBody(lot.hex(), request=other.hex()))
     assert named["request"] == other.hex()
     with pytest.raises(RefusedError, match="not one of your open requests"):
         await desk.propose(ProposeBody(lot.hex(), request=lot.hex()))
     ladder = await ben.list(**WANTED | {"name": "Ladder"})
-    await eventually(lambda: asks(ben, ladder))
+    await eventually(lambda: has_request(ben, ladder))
     with pytest.raises(RefusedError, match="doesn't match that request"):
         await desk.propose(ProposeBody(lot.hex(), request=ladder.hex()))
 
@@ -188,8 +190,8 @@ async def test_a_wanted_listing_is_closed_even_if_the_node_stopped_right_after_t
     await ben.join(ann)
     request = await ben.list(**WANTED)
     lot = await ann.list()
-    await eventually(lambda: ben.has_lot(lot) and asks(ben, request))
-    trade = bytes.fromhex((await desk_of(ben).propose(ProposeBody(lot.hex())))["id"])
+    await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
+    trade = bytes.fromhex((await trades_api(ben).propose(ProposeBody(lot.hex())))["id"])
     await ann.sees(trade, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade)
     for household in (ann, ben):
@@ -197,14 +199,14 @@ async def test_a_wanted_listing_is_closed_even_if_the_node_stopped_right_after_t
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
     await ben.sees(trade, TradeState.IN_CUSTODY)
 
-    async def nothing_more(_trade: bytes) -> None:
+    async def hang(_trade: bytes) -> None:
         await trio.sleep_forever()
 
-    ben.participant.trading.fulfilled_requests.see_goods = nothing_more  # type: ignore[method-assign]
+    ben.participant.trading.fulfilled_requests.see_goods = hang  # type: ignore[method-assign]
     await ben.participant.trading.trade_service.receive(trade, None)
-    assert asks(ben, request)
+    assert has_request(ben, request)
     await ben.restart(ann)
-    await eventually(lambda: not asks(ben, request) and not asks(ann, request))
+    await eventually(lambda: not has_request(ben, request) and not has_request(ann, request))
 
 
 async def test_a_purchase_is_linked_to_its_wanted_listing_even_if_the_offer_is_unclassified(lane):
@@ -212,7 +214,7 @@ async def test_a_purchase_is_linked_to_its_wanted_listing_even_if_the_offer_is_u
     saw = {"name": "Saw", "gtin": None, "unit": "H87", "amount": 1}
     request = await ben.list(**saw, side="request", category="tools/saw")
     lot = await ann.list(**saw, category="other")
-    await eventually(lambda: ben.has_lot(lot) and asks(ben, request))
+    await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
     offers = ben.participant.market.offers
     offers.insert(msgspec.structs.replace(offers.get(lot), kind=None))  # as after a restart
-    assert (await desk_of(ben).propose(ProposeBody(lot.hex())))["request"] == request.hex()
+    assert (await trades_api(ben).propose(ProposeBody(lot.hex())))["request"] == request.hex()

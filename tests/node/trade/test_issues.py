@@ -73,7 +73,7 @@ async def test_a_discount_after_the_payment_becomes_a_refund(pair: Pair) -> None
     assert anna.open_trades() == ben.open_trades() == []
 
 
-async def test_a_short_delivery_is_signed_and_priced_pro_rata(pair: Pair) -> None:
+async def test_a_short_delivery_is_recorded_in_the_ledger_and_priced_pro_rata(pair: Pair) -> None:
     anna, ben, __ = pair
     trade = await _delivered(pair, 50, amount=6)
     with pytest.raises(UsageError, match="how much"):

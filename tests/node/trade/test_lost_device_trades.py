@@ -21,7 +21,9 @@ async def lane() -> AsyncIterator[Street]:
 
 
 @pytest.mark.slow
-async def test_a_lost_devices_trade_is_reserved_again_only_once(lane: Street) -> None:
+async def test_a_seller_auto_accepts_only_one_of_two_proposals_to_replace_a_lost_devices_trade(
+    lane: Street,
+) -> None:
     ann, old = await lane.settle("ann", "old")
     new = await lane.open("new", of=old)
     await new.join(ann, old)

@@ -36,7 +36,7 @@ def record(who: Household, entry: bytes) -> Record:
     return found
 
 
-async def wish_and_lot(ann: Household, ben: Household) -> tuple[bytes, bytes]:
+async def offer_and_request(ann: Household, ben: Household) -> tuple[bytes, bytes]:
     """Have Ann list an offer and Ben a matching request, and wait until both have synced."""
     lot, wish = await ann.list(), await ben.list(**WISH)
     await eventually(lambda: ben.has_lot(lot))
@@ -44,8 +44,10 @@ async def wish_and_lot(ann: Household, ben: Household) -> tuple[bytes, bytes]:
     return lot, wish
 
 
-async def quoted(ann: Household, ben: Household, minor: int, for_ms: int = MINUTE_MS) -> Message:
-    lot, wish = await wish_and_lot(ann, ben)
+async def send_quote(
+    ann: Household, ben: Household, minor: int, for_ms: int = MINUTE_MS
+) -> Message:
+    lot, wish = await offer_and_request(ann, ben)
     about, until_ms = record(ann, wish), ann.clock() + for_ms
     ann.participant.trading.quotes.quote(
         about, record(ann, lot), None, minor, until_ms, "half a bottle"
@@ -54,7 +56,7 @@ async def quoted(ann: Household, ben: Household, minor: int, for_ms: int = MINUT
     return ben.participant.trading.quotes.standing()[0]
 
 
-async def take(ben: Household, message: Message, minor: int | None = None) -> bytes:
+async def propose_at_quote(ben: Household, message: Message, minor: int | None = None) -> bytes:
     body = message.body
     assert isinstance(body, Quote)
     total = body.total_minor if minor is None else minor
@@ -66,8 +68,8 @@ async def take(ben: Household, message: Message, minor: int | None = None) -> by
 
 async def test_a_proposal_at_the_quoted_price_is_accepted_automatically(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    message = await quoted(ann, ben, 150)
-    trade = await take(ben, message)
+    message = await send_quote(ann, ben, 150)
+    trade = await propose_at_quote(ben, message)
     done = await ben.sees(trade, TradeState.CONFIRMED)
     terms = terms_in(ben.participant.chains, done)
     assert terms is not None
@@ -105,7 +107,7 @@ async def test_a_bid_is_answered_with_a_quote_and_an_unsolicited_quote_is_refuse
     own, until_ms = record(ann, lot), ann.clock() + MINUTE_MS
     ann.participant.trading.quotes.quote(own, own, 473, 130, until_ms, None, to=bid.author)
     await eventually(lambda: len(ben.participant.trading.quotes.standing()) == 1)
-    trade = await take(ben, ben.participant.trading.quotes.standing()[0])
+    trade = await propose_at_quote(ben, ben.participant.trading.quotes.standing()[0])
     await ben.sees(trade, TradeState.CONFIRMED)
     key = ann.participant.identity.key
     body = ben.participant.trading.quotes.standing()[0].body
@@ -118,8 +120,8 @@ async def test_a_bid_is_answered_with_a_quote_and_an_unsolicited_quote_is_refuse
 
 async def test_a_seller_cannot_accept_a_proposal_below_the_quoted_price(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    message = await quoted(ann, ben, 150)
-    trade = await take(ben, message, 149)
+    message = await send_quote(ann, ben, 150)
+    trade = await propose_at_quote(ben, message, 149)
     await ann.sees(trade, TradeState.PROPOSED)
     with pytest.raises(RefusedError, match="terms don't match"):
         await ann.participant.trading.trade_service.accept(trade)
@@ -127,10 +129,10 @@ async def test_a_seller_cannot_accept_a_proposal_below_the_quoted_price(lane: St
 
 async def test_a_quote_is_valid_only_for_its_recipient(lane: Street) -> None:
     ann, ben, eve = await lane.settle("ann", "ben", "eve")
-    message = await quoted(ann, ben, 150)
+    message = await send_quote(ann, ben, 150)
     assert isinstance(message.body, Quote)
     await eventually(lambda: eve.has_lot(message.body.lot))  # type: ignore[union-attr]  # narrowed above, not within the lambda
-    trade = await take(eve, message)
+    trade = await propose_at_quote(eve, message)
     await ann.sees(trade, TradeState.PROPOSED)
     with pytest.raises(RefusedError, match="terms don't match"):
         await ann.participant.trading.trade_service.accept(trade)
@@ -142,7 +144,7 @@ async def test_the_later_of_two_quotes_in_the_same_millisecond_wins(
     ann, ben = await lane.settle("ann", "ben")
     now_ms = ann.clock()
     monkeypatch.setattr(ann.participant.messenger, "_clock", lambda: now_ms)
-    first = await quoted(ann, ben, 150)
+    first = await send_quote(ann, ben, 150)
     assert isinstance(first.body, Quote)
     about, own = record(ann, first.about), record(ann, first.body.lot)
     ann.participant.trading.quotes.quote(about, own, None, 140, now_ms + MINUTE_MS, None)
@@ -160,12 +162,12 @@ async def test_the_later_of_two_quotes_in_the_same_millisecond_wins(
 
 async def test_a_quote_is_good_for_one_trade(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    message = await quoted(ann, ben, 150)
-    first = await take(ben, message)
+    message = await send_quote(ann, ben, 150)
+    first = await propose_at_quote(ben, message)
     assert ben.participant.trading.quotes.open() == [message]
     await ben.sees(first, TradeState.CONFIRMED)
     assert ben.participant.trading.quotes.open() == []
-    again = await take(ben, message)
+    again = await propose_at_quote(ben, message)
     await ann.sees(again, TradeState.PROPOSED)
     with pytest.raises(RefusedError, match="terms don't match"):
         await ann.participant.trading.trade_service.accept(again)
@@ -178,7 +180,7 @@ async def test_listing_many_quotes_queries_the_trades_only_once(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    message = await quoted(ann, ben, 150)
+    message = await send_quote(ann, ben, 150)
     about, other = record(ann, message.about), record(ann, await ann.list())
     ann.participant.trading.quotes.quote(about, other, None, 140, ann.clock() + MINUTE_MS, None)
     await eventually(lambda: len(ben.participant.trading.quotes.standing()) == 2)
@@ -199,10 +201,10 @@ async def test_listing_many_quotes_queries_the_trades_only_once(
 
 async def test_an_expired_quote_is_not_binding(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    message = await quoted(ann, ben, 150)
+    message = await send_quote(ann, ben, 150)
     lane.pass_time(2 * MINUTE_MS, ann, ben)
     assert ben.participant.trading.quotes.standing() == []
-    trade = await take(ben, message)
+    trade = await propose_at_quote(ben, message)
     await ann.sees(trade, TradeState.PROPOSED)
     with pytest.raises(RefusedError, match="terms don't match"):
         await ann.participant.trading.trade_service.accept(trade)
@@ -247,7 +249,7 @@ async def test_a_trusted_buyers_bid_above_the_minimum_price_gets_an_automatic_qu
     ann.participant.trading.lowest_prices.keep(lot, 300, 946)
     await bid(ben, ann, lot, 320)
     await eventually(lambda: len(ben.participant.trading.quotes.standing()) == 1)
-    trade = await take(ben, ben.participant.trading.quotes.standing()[0])
+    trade = await propose_at_quote(ben, ben.participant.trading.quotes.standing()[0])
     done = await ben.sees(trade, TradeState.CONFIRMED)
     terms = terms_in(ben.participant.chains, done)
     assert terms is not None
@@ -262,7 +264,7 @@ async def test_a_stranger_cannot_probe_the_minimum_price_by_bidding(lane: Street
     await ann.vouch(ben)
     lot = await ann.list()
     ann.participant.trading.lowest_prices.keep(lot, 300, 946)
-    await bid(eve, ann, lot, 390)  # she gets no automatic reply
+    await bid(eve, ann, lot, 390)  # the stranger gets no automatic reply
     for minor in (250, 299, 300, 350):
         await bid(ben, ann, lot, minor)
     low = ann.participant.trading.lowest_prices.of(lot)
@@ -308,7 +310,7 @@ async def test_a_minimum_price_must_be_for_an_own_offer_and_not_above_its_asking
 
 async def test_quoted_goods_can_be_delivered_by_a_carrier(lane: Street) -> None:
     ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
-    message = await quoted(ann, ben, 150, 2 * HOUR_MS)
+    message = await send_quote(ann, ben, 150, 2 * HOUR_MS)
     room = await cyd.list(**ROOM)
     body = message.body
     assert isinstance(body, Quote)
@@ -328,7 +330,7 @@ async def test_quoted_goods_can_be_delivered_by_a_carrier(lane: Street) -> None:
 
 async def test_a_quote_is_no_longer_open_once_its_listing_is_removed(lane: Street) -> None:
     ann, ben = await lane.settle("ann", "ben")
-    message = await quoted(ann, ben, 150)
+    message = await send_quote(ann, ben, 150)
     assert ben.participant.trading.quotes.open() == [message]
     assert isinstance(message.body, Quote)
     await close(ann.participant.chains, record(ann, message.body.lot))
@@ -374,7 +376,7 @@ async def test_requests_made_before_an_edit_are_requoted_or_accepted_at_the_old_
     (quote,) = ben.participant.trading.quotes.open()
     assert isinstance(quote.body, Quote)
     assert (quote.body.lot, quote.body.total_minor) == (new, 400)
-    await ben.sees(await take(ben, quote), TradeState.CONFIRMED)
+    await ben.sees(await propose_at_quote(ben, quote), TradeState.CONFIRMED)
     await ann.participant.trading.trade_service.accept(asked[1])
     terms = terms_in(cem.participant.chains, await cem.sees(asked[1], TradeState.CONFIRMED))
     assert terms is not None

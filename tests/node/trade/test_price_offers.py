@@ -114,7 +114,9 @@ async def test_after_a_price_cut_the_request_links_to_its_replacement_trade(pair
     await _replacement(pair, request, "40")
 
 
-async def test_a_seller_who_named_a_lower_price_cannot_accept_the_higher_one(pair: Pair) -> None:
+async def test_a_seller_who_offered_a_lower_price_can_no_longer_accept_the_original_request(
+    pair: Pair,
+) -> None:
     anna, ben, __ = pair
     request = await ben.propose(await pair.listed(4500))
     await anna.sees_state(request, "PROPOSED")

@@ -242,7 +242,7 @@ async def test_deleting_a_chat_keeps_the_notification_of_an_unanswered_trade_req
 
 
 @story
-async def test_deleting_a_chat_clears_its_request_for_a_removed_listing_from_the_inbox(
+async def test_deleting_a_chat_clears_an_unread_request_for_a_listing_that_was_removed(
     world, ann, ben
 ):
     lot = await listed(ann, **CHAIR)

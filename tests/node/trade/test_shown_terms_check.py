@@ -43,7 +43,7 @@ SHOWN: Final = {
 }
 
 
-def seen(**changes: Any) -> DisplayedTerms:
+def displayed_terms(**changes: Any) -> DisplayedTerms:
     return msgspec.convert(SHOWN | changes, DisplayedTerms)
 
 
@@ -61,7 +61,7 @@ def seen(**changes: Any) -> DisplayedTerms:
 def test_terms_equal_to_or_better_than_those_shown_to_the_user_are_accepted(
     now: dict[str, Any],
 ) -> None:
-    check_seen([seen()], [seen(**now)])
+    check_seen([displayed_terms()], [displayed_terms(**now)])
 
 
 @pytest.mark.parametrize(
@@ -84,22 +84,30 @@ def test_terms_equal_to_or_better_than_those_shown_to_the_user_are_accepted(
 )
 def test_worse_terms_are_refused_with_an_explanation(now: dict[str, Any], said: str) -> None:
     with pytest.raises(ChangedError, match="Jam") as refused:
-        check_seen([seen()], [seen(**now)])
+        check_seen([displayed_terms()], [displayed_terms(**now)])
     assert said in refused.value.message
     assert refused.value.now == [SHOWN | now]
     # The check passes once the new terms are confirmed, or if no terms were shown.
-    check_seen(msgspec.convert(refused.value.now, list[DisplayedTerms]), [seen(**now)])
+    check_seen(msgspec.convert(refused.value.now, list[DisplayedTerms]), [displayed_terms(**now)])
     left = {name: value for name, value in SHOWN.items() if name not in now}
-    check_seen([msgspec.convert(left, DisplayedTerms)], [seen(**now)])
-    check_seen([], [seen(**now)])
+    check_seen([msgspec.convert(left, DisplayedTerms)], [displayed_terms(**now)])
+    check_seen([], [displayed_terms(**now)])
 
 
 def test_a_swap_is_refused_if_the_item_given_got_cheaper_or_the_number_of_items_changed() -> None:
-    check_seen([seen(), seen()], [seen(), seen(total_minor=700)], given=1)
+    check_seen(
+        [displayed_terms(), displayed_terms()],
+        [displayed_terms(), displayed_terms(total_minor=700)],
+        given=1,
+    )
     with pytest.raises(ChangedError, match="to 5"):
-        check_seen([seen(), seen()], [seen(), seen(total_minor=500)], given=1)
+        check_seen(
+            [displayed_terms(), displayed_terms()],
+            [displayed_terms(), displayed_terms(total_minor=500)],
+            given=1,
+        )
     with pytest.raises(ChangedError, match="items in this trade have changed"):
-        check_seen([seen()], [seen(), seen()])
+        check_seen([displayed_terms()], [displayed_terms(), displayed_terms()])
 
 
 # --- with real offers --------------------------------------------------------------------
@@ -140,7 +148,9 @@ async def test_a_scheduled_price_never_costs_more_than_was_shown(
             assert total(ben, trade.id) < shown
 
 
-async def test_accepting_again_succeeds_only_for_the_agreed_terms(lane: Street) -> None:
+async def test_a_repeated_accept_succeeds_only_if_it_sends_the_terms_that_were_agreed(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
@@ -215,9 +225,10 @@ CHANGES: Final[dict[str, dict[str, Any]]] = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("value", CHANGES)
-async def test_a_waitlisted_buyer_gets_the_requested_terms_or_nothing(
+async def test_a_waitlisted_request_is_not_auto_accepted_if_the_offers_terms_have_changed(
     lane: Street, value: str
 ) -> None:
+    """Raising only the stock leaves the terms as they were, so that request is accepted."""
     ann, ben, cem = await lane.settle("ann", "ben", "cem")
     await ann.vouch(ben, cem)
     price = {"minor": 1200, "per_amount": 1, "currency": "EUR"}
@@ -244,7 +255,7 @@ async def test_a_waitlisted_buyer_gets_the_requested_terms_or_nothing(
 # --- randomised --------------------------------------------------------------------------
 
 
-class Haste:
+class EditRace:
     """A randomised race: the buyer Ben requests offers while the seller Ann edits them.
 
     Attributes:
@@ -274,7 +285,7 @@ class Haste:
         assert record is not None
         return offer_of(record).price.minor
 
-    def look(self, lot: bytes) -> DisplayedTerms:
+    def view_terms(self, lot: bytes) -> DisplayedTerms:
         """Return the terms that Ben sees for the whole remaining stock."""
         node = self.ben.participant
         record, stock = node.chains.reader.record(lot), node.chains.reader.lot(lot)
@@ -290,7 +301,7 @@ class Haste:
         price = {"minor": 1200, "per_amount": 1, "currency": "EUR"}
         lot = await ann.list(name=f"Vase {number}", unit="H87", amount=2, price=price)
         await eventually(lambda: ben.has_lot(lot))
-        shown = self.look(lot)
+        shown = self.view_terms(lot)
         await self.change(lot)
         # Otherwise his node may or may not have synced; both are valid.
         if choose((True, True, False)):
@@ -319,7 +330,7 @@ class Haste:
                 await eventually(lambda: instead(trade) is not None)
         except RefusedError:  # not enough stock
             pass
-        self.hold(shown, now_minor)
+        self.assert_not_overcharged(shown, now_minor)
 
     def is_the_same(self, trade: Trade) -> bool:
         """Return whether only the price of the offer has changed since it was requested."""
@@ -331,7 +342,7 @@ class Haste:
             found.append(seen_of(lot, offer_of(record), leg.amount, 0))
         return found[0] == found[1]
 
-    def hold(self, shown: DisplayedTerms, now_minor: int) -> None:
+    def assert_not_overcharged(self, shown: DisplayedTerms, now_minor: int) -> None:
         """Assert that the buyer owes no more than the price he saw or the current price."""
         node = self.ann.participant
         for trade in node.trading.trade_service.trades():
@@ -353,7 +364,7 @@ async def test_a_buyer_never_owes_more_than_was_shown_despite_random_edits(
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
     await ann.vouch(ben)
-    haste = Haste(ann, ben, seed)
+    haste = EditRace(ann, ben, seed)
     for number in range(15):
         await haste.trade(number)
     assert haste.refused

@@ -288,7 +288,7 @@ async def test_two_swap_offers_that_each_want_the_others_goods_can_be_traded(lan
 
 
 @pytest.mark.slow
-async def test_a_party_that_takes_but_does_not_give_in_a_swap_is_shown_holding_the_goods(
+async def test_a_half_completed_swap_is_disputed_and_shows_one_party_holding_both_items(
     lane: Street,
 ) -> None:
     ann, ben, jam, _, trade = await swapping(lane)
@@ -334,7 +334,7 @@ async def test_a_swap_on_other_terms_than_the_offer_asks_for_is_charged_at_the_l
 
 
 @pytest.mark.slow
-async def test_a_free_offer_that_asks_for_a_swap_cannot_be_taken_for_nothing(
+async def test_an_offer_that_is_swap_only_cannot_be_taken_without_giving_an_item(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")

@@ -44,7 +44,9 @@ async def test_a_multi_item_purchase_uses_one_private_request_and_one_pickup_cod
 
 
 @story
-async def test_removing_the_second_item_declines_the_request_and_names_that_item(world, ann, ben):
+async def test_closing_one_listing_of_a_bundle_ends_the_request_and_names_the_unavailable_item(
+    world, ann, ben
+):
     trade, jam = await request_both(ann, ben)
     async with visit(ann) as node:
         await close(node.chains, node.chains.reader.record(jam))

@@ -40,7 +40,9 @@ def test_all_devices_agree_after_random_steps(seed):
 
 
 @story
-async def test_two_phones_agree_on_a_discount_while_both_laptops_are_closed(world, ann, ben):
+async def test_a_discount_agreed_on_secondary_devices_reaches_both_parties_main_devices(
+    world, ann, ben
+):
     trade = await handed_over(ann, ben)
     anns_phone, bens_phone = await linked_device(world, ann), await linked_device(world, ben)
     await in_turns(anns_phone, rounds=1)
@@ -142,7 +144,9 @@ async def test_blocking_and_unblocking_reach_the_other_device(world, ann, ben):
 
 
 @story
-async def test_no_trade_event_copies_are_sent_if_each_party_has_only_one_device(world, ann, ben):
+async def test_trade_events_are_not_copied_between_devices_if_each_party_has_only_one(
+    world, ann, ben
+):
     batches = []
     world.on_start(lambda user: user.node.part(CopyOutbox).messages.on_changed(batches.append))
     trade = await handed_over(ann, ben, is_paid=True)

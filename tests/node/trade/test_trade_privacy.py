@@ -86,14 +86,14 @@ async def complete(trade, buyer, *givers):
     await buyer.sees(trade, TradeState.SETTLED)
 
 
-async def plain(ann, ben, _dan, **fields):
+async def plain_purchase(ann, ben, _dan, **fields):
     trade = (await service(ben).propose(await offered(ann, ben, **fields), 1, text="At six?")).id
     await complete(trade, ben, ann)
     assert service(ann).words(ann.participant.chains.reader.record(trade)) == "At six?"
     return trade, TradeState.SETTLED
 
 
-async def haggled(ann, ben, _dan):
+async def negotiated_purchase(ann, ben, _dan):
     lot = await offered(ann, ben)
     record, quotes = ann.participant.chains.reader.record(lot), ann.participant.trading.quotes
     quotes.quote(record, record, 1, AGREED_MINOR, ann.clock() + 10**7, None, to=ben.author)
@@ -105,16 +105,16 @@ async def haggled(ann, ben, _dan):
 
 
 async def gift(ann, ben, dan):
-    return await plain(ann, ben, dan, price=WATCH["price"] | {"minor": 0})
+    return await plain_purchase(ann, ben, dan, price=WATCH["price"] | {"minor": 0})
 
 
 async def loan(ann, ben, dan):
-    trade, _ = await plain(ann, ben, dan, lent_s=3600)
+    trade, _ = await plain_purchase(ann, ben, dan, lent_s=3600)
     await service(ben).give_back(trade, service(ann).return_code(ann.trade(trade)))
     return trade, TradeState.RETURNED
 
 
-async def carried(ann, ben, dan):
+async def delivered_purchase(ann, ben, dan):
     goods, room = await offered(ann, ben, dan), await dan.list(**ROOM)
     await eventually(lambda: ben.has_lot(room) and ann.has_lot(room))
     trade = (await service(ben).propose(goods, 1, carriers=[(room, 1)])).id
@@ -122,7 +122,7 @@ async def carried(ann, ben, dan):
     return trade, TradeState.SETTLED
 
 
-async def leave(trade, leaver, reader, state):
+async def cancel_with_note(trade, leaver, reader, state):
     await service(leaver).cancel(trade, "Sorry, I am ill.")
     ended = await reader.sees(trade, state)
     record = reader.participant.chains.reader.record((ended.cancel or ended.legs[0].declined).id)
@@ -134,18 +134,21 @@ async def leave(trade, leaver, reader, state):
 async def declined(ann, ben, _dan):
     trade = (await service(ben).propose(await offered(ann, ben), 1)).id
     await ann.sees(trade, TradeState.PROPOSED)
-    return await leave(trade, ann, ben, TradeState.DECLINED)
+    return await cancel_with_note(trade, ann, ben, TradeState.DECLINED)
 
 
 async def cancelled(ann, ben, _dan):
     trade = (await service(ben).propose(await offered(ann, ben), 1)).id
     await agree(trade, ben, ann)
-    result = await leave(trade, ben, ann, TradeState.CANCELLED)
+    result = await cancel_with_note(trade, ben, ann, TradeState.CANCELLED)
     assert [call_off.party for call_off in ann.trade(trade).called_off] == [ben.author]
     return result
 
 
-@pytest.mark.parametrize("way", [plain, haggled, gift, loan, carried, declined, cancelled])
+@pytest.mark.parametrize(
+    "way",
+    [plain_purchase, negotiated_purchase, gift, loan, delivered_purchase, declined, cancelled],
+)
 async def test_a_bystander_learns_neither_buyer_nor_price(autojump_clock, lane, way):
     ann, ben, dan, cleo = await lane.settle("ann", BUYER, "dan", "cleo")
     trade, state = await way(ann, ben, dan)
@@ -364,9 +367,10 @@ async def recovered(world, lost):
 
 
 @story
-async def test_cancelling_on_a_revoked_private_buyer_counts_against_the_seller_only_for_others(
+async def test_cancelling_after_the_buyers_device_is_revoked_is_marked_only_for_third_parties(
     world, ann, ben
 ):
+    """The seller knows that the private buyer's device was revoked, but others cannot know."""
     trade, cleo = await accepted(ann, ben, **CHAIR), world.add("Cleo")
     await in_turns(ben, ann, rounds=1)
     await recovered(world, ben)

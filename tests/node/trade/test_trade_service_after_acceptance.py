@@ -84,7 +84,7 @@ async def bring_back(lister: Household, taker: Household, trade: bytes) -> None:
         await household.sees(trade, TradeState.RETURNED)
 
 
-def marks(household: Household, trade: bytes) -> list[dict[str, Any]]:
+def incidents(household: Household, trade: bytes) -> list[dict[str, Any]]:
     node = household.participant
     found: list[dict[str, Any]] = shown_trade(node, node.trading.trade_service.trade(trade))[
         "marks"
@@ -92,14 +92,14 @@ def marks(household: Household, trade: bytes) -> list[dict[str, Any]]:
     return found
 
 
-def counted(household: Household, other: Household) -> dict[str, tuple[int, int]]:
+def incident_counts(household: Household, other: Household) -> dict[str, tuple[int, int]]:
     """Return (total, resolved) counts of the trade incidents on `other`'s record, by kind."""
     answer = PeopleApi(household.participant).reputation(other.author.hex())
     assert bool(counted_marks(answer)) == bool(answer["marks"])
     return {mark["kind"]: (mark["count"], mark["put_right"]) for mark in answer["marks"]}
 
 
-def audited(household: Household) -> list[str]:
+def audit_notes(household: Household) -> list[str]:
     """Assert that the ledger passes the audit, and return its notes about trade incidents."""
     report = audit(household.store, household.clock())
     assert report.exit_code == 0
@@ -112,12 +112,12 @@ async def test_an_overdue_loan_is_shown_to_both_and_resolved_by_the_return(
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
     trade = await lent(ann, ben)
-    assert marks(ann, trade) == marks(ben, trade) == []
+    assert incidents(ann, trade) == incidents(ben, trade) == []
     lane.pass_time(5 * DAY_MS, ann, ben)
     mark = trade.hex()[:8]
     remind = f'passby say {mark} "Can you bring it back?"'
     for household, command in ((ann, remind), (ben, f"passby return {mark}")):
-        (late,) = marks(household, trade)
+        (late,) = incidents(household, trade)
         assert (late["kind"], late["put_right"], late["command"]) == ("late", False, command)
         assert late["parties"] == [{"party": ben.author.hex(), "name": "ben"}]
         assert late["words"] == "ben should have returned “Ladder” 3 days ago"
@@ -141,15 +141,15 @@ async def test_an_overdue_loan_is_shown_to_both_and_resolved_by_the_return(
             },
         )[0][1]
     )
-    await eventually(lambda: counted(ann, ben) == {"late": (1, 0)})
-    assert audited(ann) == ["trade incident, no rule broken: the loan is 72 h overdue"]
+    await eventually(lambda: incident_counts(ann, ben) == {"late": (1, 0)})
+    assert audit_notes(ann) == ["trade incident, no rule broken: the loan is 72 h overdue"]
     await bring_back(ann, ben, trade)
-    (late,) = marks(ann, trade)
+    (late,) = incidents(ann, trade)
     assert (late["put_right"], late["command"]) == (True, None)
     assert late["words"] == "ben returned “Ladder” 3 days late"
-    await eventually(lambda: counted(ann, ben) == {"late": (1, 1)})
-    assert counted(ben, ann) == {}
-    assert audited(ben) == ["trade incident, no rule broken: the loan was returned 72 h late"]
+    await eventually(lambda: incident_counts(ann, ben) == {"late": (1, 1)})
+    assert incident_counts(ben, ann) == {}
+    assert audit_notes(ben) == ["trade incident, no rule broken: the loan was returned 72 h late"]
 
 
 async def test_a_loan_for_fixed_dates_is_due_on_its_end_date_even_if_picked_up_early(
@@ -171,9 +171,9 @@ async def test_a_loan_for_fixed_dates_is_due_on_its_end_date_even_if_picked_up_e
     ]
     assert abs(leg["back_by_ms"] - monday_ms) < 1000
     lane.pass_time(monday_ms - ann.clock() - HOUR_MS, ann, ben)
-    assert marks(ann, trade) == []
+    assert incidents(ann, trade) == []
     lane.pass_time(2 * HOUR_MS, ann, ben)
-    assert [mark["kind"] for mark in marks(ann, trade)] == ["late"]
+    assert [mark["kind"] for mark in incidents(ann, trade)] == ["late"]
 
 
 @pytest.mark.slow
@@ -203,23 +203,23 @@ async def test_an_agreed_loan_extension_removes_the_overdue_incident(lane: Stree
     ann, ben = await lane.settle("ann", "ben")
     trade = await lent(ann, ben)
     lane.pass_time(3 * DAY_MS, ann, ben)
-    await eventually(lambda: counted(ann, ben) == {"late": (1, 0)})
+    await eventually(lambda: incident_counts(ann, ben) == {"late": (1, 0)})
     until_ms = ann.clock() + 4 * DAY_MS
     days = {one: one.participant.trading.rescheduler for one in (ann, ben)}
     found = ben.participant.trading.trade_service.trade(trade)
     days[ben].ask(found, until_ms, "Can it come back on Friday?")
     await eventually(lambda: days[ann].asked(found) == {ben.author: until_ms})
-    assert len(marks(ann, trade)) == 1
+    assert len(incidents(ann, trade)) == 1
     row = trade_row(Session(None, as_json=False), shown_trade(ann.participant, found))
     assert f"you: passby trade reschedule {trade.hex()[:8]}" in row[-1]
     days[ann].ask(found, until_ms, "Yes.")
-    await eventually(lambda: marks(ann, trade) == marks(ben, trade) == [])
-    assert counted(ann, ben) == {}
+    await eventually(lambda: incidents(ann, trade) == incidents(ben, trade) == [])
+    assert incident_counts(ann, ben) == {}
     leg = shown_trade(ben.participant, found)["legs"][0]
     assert leg["back_by_ms"] == until_ms
     lane.pass_time(DAY_MS, ann, ben)
     await bring_back(ann, ben, trade)
-    assert marks(ann, trade) == marks(ben, trade) == []
+    assert incidents(ann, trade) == incidents(ben, trade) == []
 
 
 @pytest.mark.slow
@@ -233,7 +233,7 @@ async def test_a_no_show_releases_the_stock_and_the_pickup_can_be_rearranged(
     lane.pass_time(15 * DAY_MS, ann, ben)
     await eventually(lambda: ben.remaining(lot) == 12)
     for household, command in ((ann, None), (ben, f"passby propose {lot.hex()[:8]}")):
-        (mark,) = marks(household, trade)
+        (mark,) = incidents(household, trade)
         assert (mark["kind"], mark["command"]) == ("nobody_came", command)
         assert {one["name"] for one in mark["parties"]} == {"ann", "ben"}
         assert not awaits_person(
@@ -241,15 +241,15 @@ async def test_a_no_show_releases_the_stock_and_the_pickup_can_be_rearranged(
         )
     for one, other in ((ann, ben), (ben, ann)):
         await eventually(
-            lambda one=one, other=other: counted(one, other) == {"nobody_came": (1, 0)}
+            lambda one=one, other=other: incident_counts(one, other) == {"nobody_came": (1, 0)}
         )
-    assert audited(ben) == ["trade incident, no rule broken: no-show at the handover"]
+    assert audit_notes(ben) == ["trade incident, no rule broken: no-show at the handover"]
     again = await agreed(ann, ben, lot)
     await ann.participant.trading.trade_service.handover(again, ben.code(again), None)
     await ben.sees(again, TradeState.IN_CUSTODY)
     await ben.participant.trading.trade_service.receive(again, None)
-    await eventually(lambda: counted(ann, ben) == {"nobody_came": (1, 1)})
-    assert marks(ann, trade)[0]["put_right"]
+    await eventually(lambda: incident_counts(ann, ben) == {"nobody_came": (1, 1)})
+    assert incidents(ann, trade)[0]["put_right"]
 
 
 @pytest.mark.slow
@@ -260,12 +260,12 @@ async def test_the_seller_is_told_how_to_relist_an_uncollected_item(lane: Street
     lane.pass_time(16 * DAY_MS, ann, ben)
     desk = ann.participant.trading.trade_service
     await eventually(lambda: desk.trade(trade).legs[0].release is not None)
-    (mark,) = marks(ann, trade)
+    (mark,) = incidents(ann, trade)
     assert mark["command"] == f'passby edit {lot.hex()[:8]} --until "2 weeks"'
     await eventually(lambda: [each.id for each in desk.open_trades()] == [trade])
     row = trade_row(Session(None, as_json=False), shown_trade(ann.participant, desk.trade(trade)))
     assert mark["command"].replace("passby edit", "passby listing edit") in row[-1]
-    assert marks(ben, trade)[0]["command"] is None
+    assert incidents(ben, trade)[0]["command"] is None
     await ann.restart(ben)
     node, desk = ann.participant, ann.participant.trading.trade_service
     await eventually(lambda: [each.id for each in desk.open_trades()] == [trade])
@@ -275,7 +275,7 @@ async def test_the_seller_is_told_how_to_relist_an_uncollected_item(lane: Street
     assert changed["id"] == lot.hex()
     await eventually(lambda: ben.remaining(node.own_offers.newest(lot)) == 12)
     assert desk.open_trades() == []
-    assert marks(ann, trade)[0]["command"] is None
+    assert incidents(ann, trade)[0]["command"] is None
 
 
 @pytest.mark.slow
@@ -287,11 +287,11 @@ async def test_a_gift_received_short_records_both_quantities_and_settles_without
     await ben.participant.trading.trade_service.receive(trade, 10)
     for household in (ann, ben):
         await household.sees(trade, TradeState.SETTLED)
-        (mark,) = marks(household, trade)
+        (mark,) = incidents(household, trade)
         assert (mark["kind"], mark["said"], mark["came"]) == ("less_came", 12, 10)
         assert mark["put_right"]
         assert mark["words"] == "ann handed over 12 pc, but ben received 10 pc; ann agrees"
-    await eventually(lambda: counted(ben, ann) == {"less_came": (1, 1)})
+    await eventually(lambda: incident_counts(ben, ann) == {"less_came": (1, 1)})
 
 
 @pytest.mark.slow
@@ -306,12 +306,12 @@ async def test_a_carrier_who_delivers_for_free_can_accept_a_reported_short_deliv
     await eventually(lambda: delivery.trade().legs[1].handover is not None)
     await ben.participant.trading.trade_service.receive(delivery.id, 400)
     await delivery.all_see(TradeState.DISPUTED)
-    (mark,) = marks(ann, delivery.id)
+    (mark,) = incidents(ann, delivery.id)
     assert mark["words"] == "cyd handed over 473 ml, but ben received 400 ml"
-    assert marks(cyd, delivery.id)[0]["command"] == f"passby accept {delivery.id.hex()[:8]}"
+    assert incidents(cyd, delivery.id)[0]["command"] == f"passby accept {delivery.id.hex()[:8]}"
     await cyd.participant.trading.trade_service.accept(delivery.id)
     await delivery.all_see(TradeState.DELIVERED)
-    assert marks(ben, delivery.id)[0]["put_right"]
+    assert incidents(ben, delivery.id)[0]["put_right"]
 
 
 @pytest.mark.slow
@@ -326,16 +326,16 @@ async def test_a_gift_reported_as_not_received_is_disputed_until_the_giver_accep
     accept = f"passby accept {trade.hex()[:8]}"
     (turn,) = shown_trade(node, node.trading.trade_service.trade(trade))["your_turn"]
     assert (turn["command"], turn["words"]) == (accept, "to confirm the short delivery")
-    assert marks(ann, trade)[0]["command"] == accept
-    assert not marks(ben, trade)[0]["put_right"]
+    assert incidents(ann, trade)[0]["command"] == accept
+    assert not incidents(ben, trade)[0]["put_right"]
     await node.trading.trade_service.accept(trade)
     for household in (ann, ben):
         await household.sees(trade, TradeState.SETTLED)
-    assert marks(ben, trade)[0]["put_right"]
+    assert incidents(ben, trade)[0]["put_right"]
 
 
 @pytest.mark.slow
-async def test_a_seller_who_is_already_paid_can_settle_a_short_delivery_with_accept(
+async def test_a_seller_who_was_already_paid_settles_a_short_delivery_by_accepting_the_report(
     lane: Street,
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
@@ -358,13 +358,13 @@ async def test_a_seller_agrees_to_a_short_delivery_by_confirming_the_payment(lan
     trade = await handed(ann, ben)
     await ben.participant.trading.trade_service.receive(trade, 900)
     await ann.sees(trade, TradeState.DISPUTED)
-    assert marks(ann, trade)[0]["command"] == f"passby receive {trade.hex()[:8]} --money"
+    assert incidents(ann, trade)[0]["command"] == f"passby receive {trade.hex()[:8]} --money"
     with pytest.raises(RefusedError, match="Payment is still due for what was delivered"):
         await ann.participant.trading.trade_service.accept(trade)
     await ann.participant.trading.trade_service.paid(trade, 380)
     for household in (ann, ben):
         await household.sees(trade, TradeState.SETTLED)
-        assert marks(household, trade)[0]["put_right"]
+        assert incidents(household, trade)[0]["put_right"]
 
 
 @pytest.mark.slow

@@ -54,7 +54,7 @@ async def handed(giver: Household, taker: Household, trade: bytes) -> None:
 
 
 @pytest.mark.slow
-async def test_a_postponement_holds_if_its_acceptance_arrives_after_the_old_deadline(
+async def test_a_postponement_applies_even_if_its_acceptance_arrives_after_the_old_deadline(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, ben = await lane.settle("ann", "ben")
@@ -80,7 +80,7 @@ async def test_a_postponement_holds_if_its_acceptance_arrives_after_the_old_dead
     await ann.stop()
     ask(ben)
     lane.pass_time(2 * 60 * MINUTE_MS, ben)
-    # She receives the acceptance only after her node has seen the first deadline pass.
+    # Ann receives the acceptance only after her node has seen the first deadline pass.
     await ann.start()
     ann.participant.chains.clock_guard.accept()
     desk = ann.participant.trading.trade_service

@@ -160,7 +160,7 @@ free = true
 """
 
 
-async def test_a_rule_gives_expiring_goods_to_the_first_followed_buyer(
+async def test_an_auto_accept_rule_applies_only_to_free_expiring_goods_and_followed_buyers(
     lane: Street, tmp_path: Path
 ) -> None:
     ann, ben, cem = await lane.settle("ann", "ben", "cem")

@@ -28,11 +28,11 @@ def b64(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
 
 
-def invited(by: Household) -> str:
+def invite_link(by: Household) -> str:
     return by.participant.joining.invite(by.home, by.name).link()
 
 
-async def use(household: Household, link: str) -> InviteAnswer | None:
+async def redeem(household: Household, link: str) -> InviteAnswer | None:
     _peer, answer = await household.participant.joining.join(link)
     return answer
 
@@ -69,7 +69,7 @@ async def test_joining_by_invite_creates_mutual_vouches_and_raises_the_storage_q
     here: Street,
 ) -> None:
     ann, ben = await here.open("ann"), await here.open("ben")
-    assert await use(ben, invited(ann)) is InviteAnswer.WELCOME
+    assert await redeem(ben, invite_link(ann)) is InviteAnswer.WELCOME
     assert vouched(ann) == [ben.author]
     assert vouched(ben) == [ann.author]
     draft = draft_of(read_listed(BRAKE_FLUID), ann.home, ann.clock())
@@ -79,71 +79,73 @@ async def test_joining_by_invite_creates_mutual_vouches_and_raises_the_storage_q
 
 async def test_a_bare_address_or_a_legacy_invite_creates_no_vouch(here: Street) -> None:
     ann, ben = await here.open("ann"), await here.open("ben")
-    assert await use(ben, ann.address) is None
-    assert await use(ben, Invite((ann.address,), "85", "ann").link()) is None
+    assert await redeem(ben, ann.address) is None
+    assert await redeem(ben, Invite((ann.address,), "85", "ann").link()) is None
     assert vouched(ann) == vouched(ben) == []
 
 
-async def test_the_same_neighbour_may_use_an_invite_again(here: Street) -> None:
+async def test_redeeming_an_invite_twice_as_the_same_user_succeeds_and_adds_no_entry(
+    here: Street,
+) -> None:
     ann, ben = await here.open("ann"), await here.open("ben")
-    link = invited(ann)
-    assert await use(ben, link) is InviteAnswer.WELCOME
+    link = invite_link(ann)
+    assert await redeem(ben, link) is InviteAnswer.WELCOME
     seq = ann.participant.chains.head_seq(ann.author)
-    assert await use(ben, link) is InviteAnswer.WELCOME
+    assert await redeem(ben, link) is InviteAnswer.WELCOME
     assert ann.participant.chains.head_seq(ann.author) == seq
 
 
 async def test_an_invite_is_spent_even_if_the_user_is_already_vouched_for(here: Street) -> None:
     ann, ben, cyd = [await here.open(name) for name in ("ann", "ben", "cyd")]
     await ann.vouch(ben)
-    link = invited(ann)
-    assert await use(ben, link) is InviteAnswer.WELCOME
-    assert await use(cyd, link) is InviteAnswer.SPENT
+    link = invite_link(ann)
+    assert await redeem(ben, link) is InviteAnswer.WELCOME
+    assert await redeem(cyd, link) is InviteAnswer.SPENT
     assert vouched(ann) == [ben.author]
 
 
 async def test_an_invite_expires(here: Street) -> None:
     ann, ben = await here.open("ann"), await here.open("ben")
-    link = invited(ann)
+    link = invite_link(ann)
     here.pass_time((INVITE_FOR_S + 1) * 1000)
-    assert await use(ben, link) is InviteAnswer.OVER
+    assert await redeem(ben, link) is InviteAnswer.OVER
     assert vouched(ann) == vouched(ben) == []
 
 
 async def test_a_spent_invite_stays_spent_after_a_restart(tmp_path: Path) -> None:
     async with street(MemoryMaker(), tmp_path) as here:
         ann, ben, cyd = [await here.open(name) for name in ("ann", "ben", "cyd")]
-        link = invited(ann)
-        assert await use(ben, link) is InviteAnswer.WELCOME
-        unused = invited(ann)
+        link = invite_link(ann)
+        assert await redeem(ben, link) is InviteAnswer.WELCOME
+        unused = invite_link(ann)
         await ann.restart()
-        assert await use(cyd, link) is InviteAnswer.SPENT
-        assert await use(cyd, unused) is InviteAnswer.WELCOME
+        assert await redeem(cyd, link) is InviteAnswer.SPENT
+        assert await redeem(cyd, unused) is InviteAnswer.WELCOME
         assert vouched(ann) == [ben.author, cyd.author]
 
 
 async def test_reusing_an_invite_does_not_restore_a_withdrawn_vouch(here: Street) -> None:
     ann, ben = await here.open("ann"), await here.open("ben")
-    link = invited(ann)
-    await use(ben, link)
+    link = invite_link(ann)
+    await redeem(ben, link)
     await ann.participant.web_of_trust.vouch(ben.author, stands=False)
-    assert await use(ben, link) is InviteAnswer.WELCOME
+    assert await redeem(ben, link) is InviteAnswer.WELCOME
     assert vouched(ann) == []
 
 
 async def test_using_your_own_invite_gives_a_hint_to_send_it_to_a_neighbour(here: Street) -> None:
     ann = await here.open("ann")
     with pytest.raises(UsageError, match="This is your own invite") as refused:
-        await use(ann, invited(ann))
+        await redeem(ann, invite_link(ann))
     assert "Send it to a neighbour" in refused.value.hint
 
 
 async def test_an_unreachable_or_addressless_invite_is_an_error(here: Street) -> None:
     ann, ben = await here.open("ann"), await here.open("ben")
-    link = invited(ann)
+    link = invite_link(ann)
     await ann.stop()
     with pytest.raises(LocalError):
-        await use(ben, link)
+        await redeem(ben, link)
     with pytest.raises(UsageError, match="doesn't contain an address"):
-        await use(ben, Invite((), "85", "ann").link())
+        await redeem(ben, Invite((), "85", "ann").link())
     assert vouched(ben) == []

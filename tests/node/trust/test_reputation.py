@@ -90,7 +90,9 @@ def computed(monkeypatch):
     return calls
 
 
-async def test_trust_in_a_new_partner_is_computed_before_the_next_query(lane, computed):
+async def test_trust_is_recomputed_in_the_background_after_a_trade_with_a_new_partner(
+    lane, computed
+):
     ann, ben = await lane.settle("ann", "ben")
     assert ben.author not in ann.participant.reputations.trust
     await traded(ann, ben)
@@ -128,7 +130,7 @@ async def test_a_partners_new_device_is_trusted_without_another_trade(lane):
     await eventually(lambda: ben.participant.reputations.trust.get(phone.author) == 1)
 
 
-async def test_a_new_own_device_recomputes_trust(lane, computed):
+async def test_trust_is_recomputed_when_the_user_adds_a_device(lane, computed):
     ann = await lane.open("ann")
     phone = await lane.open("phone", of=ann)
     genesis = phone.participant.chains.reader.record_at(phone.author, 1)
@@ -144,7 +146,7 @@ async def test_background_recomputations_are_rate_limited(autojump_clock, lane, 
     for number in range(1, 11):
         await ann.participant.web_of_trust.vouch(bytes([number]) * 32, stands=True)
         await trio.sleep(0.06)
-    # The query, and the first change.
+    # One computation for the query, and one for the first change.
     assert len(computed) == 2
     await trio.sleep(5)
     assert len(computed) == 3

@@ -25,7 +25,7 @@ from passby.protocol.trade import TradeState
 
 
 @pytest.fixture(params=["memory", "libp2p"])
-def place(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Maker, Path | None]:
+def environment(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Maker, Path | None]:
     """Return a network maker and a ledger directory: either all in memory, or all real."""
     return (MemoryMaker(), None) if request.param == "memory" else (Libp2pMaker(), tmp_path)
 
@@ -65,9 +65,9 @@ def cover(taker: Household, trade: bytes) -> QuorumStatus:
 
 @pytest.mark.slow
 async def test_a_buyer_confirms_once_two_of_three_witnesses_have_cosigned(
-    place: tuple[Maker, Path | None],
+    environment: tuple[Maker, Path | None],
 ) -> None:
-    async with street(*place) as here:
+    async with street(*environment) as here:
         ann, ben, *witnesses = await here.settle("ann", "ben", "carl", "dora", "emil")
         ben.policy = policy(2, *witnesses)
         trade = await reserved(ann, ben)
@@ -122,7 +122,9 @@ async def test_a_trade_without_a_quorum_lapses_unconfirmed(lane: Street) -> None
     await eventually(lambda: ann.trade(trade).legs[0].releases)
 
 
-async def test_a_node_that_is_a_witness_of_its_own_policy_cosigns_for_itself(lane: Street) -> None:
+async def test_a_buyer_listed_in_their_own_witness_policy_counts_as_a_cosigner(
+    lane: Street,
+) -> None:
     ann, ben = await lane.settle("ann", "ben")
     ben.policy = policy(1, ben)
     trade = await reserved(ann, ben)

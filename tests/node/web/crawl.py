@@ -241,17 +241,17 @@ class Visitor:
             return
         new: Form | None = None
         if form.texts:
-            # The node would connect to a URL.
+            # Use the file: scheme for sensors, because the node would connect to any other URL.
             bad = f"file:{BAD}" if form.action == "/sensors/sources" else BAD
             for text in (" ", bad):
                 refused = self._send(
                     new or old, dict.fromkeys({one.name for one in form.texts}, text)
                 )
                 new = same_on(Page(form.page, refused.page), form)
-        # The first would open ports and contact a certificate authority. The other needs a file.
+        # /hosting would open ports and contact a certificate authority. /road-map needs a file.
         if form.action in {"/hosting", "/road-map"}:
             return
-        # It would replace this node's data or end this session.
+        # These forms would replace this node's data or end this session.
         if form.action in {"/node/restore", "/sign-out"}:
             return
         for typed in list(self._well_filled(form)) or [{}]:

@@ -43,7 +43,7 @@ STORIES: Final = (
     Story("Vase", "accept handover <issue"),
     Story("Säge", "accept", {"lent_s": 86_400, "deposit_minor": 2000}),
     Story("Uhr", "<offer"),
-    Story("Radio", "<offer"),  # each answer to an offer uses one up
+    Story("Radio", "<offer"),  # several, because each way of answering a price offer needs one
     Story("Spiegel", "<offer"),
     Story("Lampe", "accept cancel"),
     Story("Besen", "cancel"),
@@ -116,7 +116,7 @@ def do(giver: LocalNode, taker: LocalNode, trade: str, step: str) -> None:
     wait_for(f"{step} of {trade}", is_done)
 
 
-def furnish(home: LocalNode, other: LocalNode, folder: Path) -> None:
+def add_sample_data(home: LocalNode, other: LocalNode, folder: Path) -> None:
     """Give a node items, sensors, rules, messages and offers in every state."""
     now_ms = time.time_ns() // 1_000_000
     soon = now_ms + DAY_MS
@@ -260,7 +260,7 @@ def fill(homes: list[LocalNode], folder: Path, *, is_mutual: bool = False) -> No
     wait_for("all", lambda: all(one.get("/v1/status")["chains"] == 3 for one in homes))
     for giver, taker in ((anna, bo), (bo, anna))[: 1 + is_mutual]:
         trade(giver, taker)
-        furnish(giver, taker, folder)
+        add_sample_data(giver, taker, folder)
     commute(anna, bo)
     _pass_by(cleo, bo)
     (room,) = listed(cleo, lot("Korb am Rad", category="carriage", carry_to=CELL))

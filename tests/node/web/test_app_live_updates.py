@@ -9,9 +9,7 @@ from passby.node.events import Event
 from passby.node.web.live_updates import KINDS, LiveUpdates
 
 
-def test_a_client_that_disconnects_midway_through_a_batch_of_updates_gets_it_from_the_start() -> (
-    None
-):
+def test_a_client_that_disconnects_during_a_batch_of_updates_gets_it_again() -> None:
     async def main() -> list[bytes]:
         told, events = trio.open_memory_channel[Event](8)
         live = LiveUpdates(lambda: events, "run")
@@ -36,7 +34,7 @@ def test_a_client_that_disconnects_midway_through_a_batch_of_updates_gets_it_fro
     assert b"data: messages" in first
 
 
-def test_a_page_learns_what_has_changed_since_it_was_rendered() -> None:
+def test_a_page_is_told_which_kinds_of_data_changed_since_it_was_rendered() -> None:
     async def main() -> tuple[LiveUpdates, str, str]:
         told, events = trio.open_memory_channel[Event](8)
         live = LiveUpdates(lambda: events, "run")

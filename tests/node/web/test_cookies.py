@@ -17,7 +17,7 @@ from passby.node.web import _cookies
         b"nameless; ; __Host-passby-a=token",
     ],
 )
-def test_only_our_cookie_is_read(header: bytes) -> None:
+def test_the_session_cookie_is_found_among_malformed_and_spoofed_cookies(header: bytes) -> None:
     assert _cookies.current(Headers(raw=[(b"cookie", header)])) == {"passby-a": "token"}
 
 

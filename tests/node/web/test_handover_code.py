@@ -25,7 +25,7 @@ def test_a_pickup_code_is_read_from_qr_text_plain_words_or_numbered_words(entere
     assert words_in(entered, TRADE).split() == WORDS.split()
 
 
-def test_the_code_of_another_trade_is_refused_without_repeating_it() -> None:
+def test_another_trades_code_is_refused_and_the_error_does_not_quote_it() -> None:
     with pytest.raises(UsageError, match=r"^This code is for a different trade\.") as refusal:
         words_in(qr_text("f" * 64, WORDS), TRADE)
     assert "lamp" not in f"{refusal.value.message} {refusal.value.hint}".lower()

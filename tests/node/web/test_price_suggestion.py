@@ -35,7 +35,7 @@ def test_the_offer_form_publishes_only_the_price_that_it_showed(
     assert "token price" in unknown
 
 
-def test_the_original_price_of_half_a_bag_is_for_the_whole_bag(
+def test_the_price_suggested_for_half_a_bag_is_based_on_half_the_bags_original_price(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, _ = both
@@ -73,7 +73,7 @@ def test_approving_an_offer_drafted_by_a_rule_requires_the_suggested_price_that_
     assert start_price(bo, bo.post(html.unescape(path)).goes_to) == 1000
 
 
-def test_a_price_in_the_description_is_never_published_as_free(
+def test_an_offer_whose_text_contains_a_price_is_never_published_as_free(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, _ = both

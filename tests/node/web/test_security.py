@@ -83,9 +83,10 @@ def test_a_sign_in_link_works_once_and_link_previews_do_not_use_it_up(anna: Loca
         {"Accept": "text/html,*/*;q=0.8"},  # a phone sends no more headers than this over the LAN
     ],
 )
-def test_a_cross_site_sign_in_link_continues_through_a_same_site_page(
+def test_a_sign_in_link_opened_from_another_site_shows_an_intermediate_page_first(
     anna: LocalNode, said: dict[str, str]
 ) -> None:
+    """The browser sends same-site cookies only with the request that follows from that page."""
     origin, _, key = anna.post("/v1/page")["link"].partition("/enter/")
     first = ask(origin, f"/enter/{key}", None, **said)
     assert (first.status, first.cookie) == (200, "")  # the follow-up request carries cookies
@@ -93,7 +94,7 @@ def test_a_cross_site_sign_in_link_continues_through_a_same_site_page(
     assert ask(origin, f"/enter/{key}?here", None, **said).goes_to == "/"
 
 
-def asked_by(user: int, address: str, *headers: str) -> int:
+def status_as_user(user: int, address: str, *headers: str) -> int:
     """Return the HTTP status of a request made by this Unix user."""
     curl = ["curl", "--silent", "--output", "/dev/null", "--write-out", "%{http_code}", address]
     somebody = ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups"]
@@ -113,19 +114,19 @@ def test_another_unix_user_cannot_use_a_session_cookie(
     origin, cookie = owner
     proof = f"{origin}/here/{anna.get('/v1/passes')['passes'][-1]['id']}/00"
     for said in ([], [f"Forwarded: {BY_A_HOST}"]):
-        assert asked_by(65534, f"{origin}/", f"Cookie: {cookie}", *said) == 401
-    assert asked_by(65534, proof) == 401
-    assert asked_by(0, f"{origin}/", f"Cookie: {cookie}") == asked_by(0, proof) == 200
+        assert status_as_user(65534, f"{origin}/", f"Cookie: {cookie}", *said) == 401
+    assert status_as_user(65534, proof) == 401
+    assert status_as_user(0, f"{origin}/", f"Cookie: {cookie}") == status_as_user(0, proof) == 200
 
 
 @pytest.mark.e2e
 @ONLY_ROOT
-def test_a_guest_session_works_whichever_unix_user_runs_the_host(anna: LocalNode) -> None:
+def test_a_hosted_guests_session_is_not_bound_to_one_unix_user(anna: LocalNode) -> None:
     origin, _, key = anna.post("/v1/page")["link"].partition("/enter/")
     cookie = ask(origin, f"/enter/{key}", Forwarded=BY_A_HOST).cookie
     for user in (0, 65534):
         said = f"Cookie: {cookie}", f"Forwarded: {BY_A_HOST}"
-        assert asked_by(user, f"{origin}/", *said) == 200
+        assert status_as_user(user, f"{origin}/", *said) == 200
 
 
 def test_a_session_from_an_older_version_is_bound_to_its_first_unix_user(tmp_path: Path) -> None:
@@ -230,7 +231,7 @@ def test_a_view_only_session_may_open_only_public_pages() -> None:
     assert not may("door", "GET", "/node/phone")
 
 
-def test_a_full_session_is_valid_only_on_this_machine() -> None:
+def test_a_full_access_session_over_http_is_valid_only_from_the_local_machine() -> None:
     passes = BrowserSessions(None, lambda: 0)
     passes.address = "127.0.0.1:4480"
     key = passes.link().rpartition("/")[2]

@@ -40,7 +40,9 @@ class Phone(NamedTuple):
 
     def ask(self, path: str, body: bytes | None = None, **headers: str) -> tuple[int, str, str]:
         """Return the status, the Set-Cookie header and the body."""
-        called = _ToHere(NAME, self.port, context=ssl.create_default_context(cafile=self.trusted))
+        called = _LoopbackConnection(
+            NAME, self.port, context=ssl.create_default_context(cafile=self.trusted)
+        )
         sent = {name.replace("_", "-"): value for name, value in headers.items()}
         if body is not None:
             sent = {"Origin": f"https://{NAME}:{self.port}"} | sent
@@ -56,7 +58,7 @@ class Phone(NamedTuple):
             called.close()
 
 
-class _ToHere(HTTPSConnection):
+class _LoopbackConnection(HTTPSConnection):
     """Connects to loopback, whatever the host name."""
 
     def connect(self) -> None:
@@ -152,13 +154,13 @@ def test_a_phone_gets_push_notifications_until_its_session_is_revoked(
     sent = {"Cookie": held, "Content_Type": "application/x-www-form-urlencoded"}
     browser = PushedBrowser(service, "phone")
 
-    def tell(endpoint: str) -> int:
+    def subscribe_to_push(endpoint: str) -> int:
         keys = browser.address.keys
         form = {"endpoint": endpoint, "p256dh": keys.p256dh, "auth": keys.auth}
         return phone.ask("/told", urlencode(form).encode(), Accept_Language="de", **sent)[0]
 
-    assert tell("https://else.test/phone") == 422
-    assert tell(browser.address.endpoint) == 303
+    assert subscribe_to_push("https://else.test/phone") == 422
+    assert subscribe_to_push(browser.address.endpoint) == 303
     assert json.loads(phone.ask("/told", Cookie=held)[2])["told"]
     assert (
         "Du hast eine neue Benachrichtigung"
@@ -194,9 +196,10 @@ LADDER = {
 
 
 @pytest.mark.e2e
-def test_a_guest_shares_an_offer_publicly_and_a_signed_in_visitor_can_ask_directly(
+def test_a_hosted_guests_shared_offer_is_public_until_it_is_unshared(
     anna: LocalNode, files: tuple[Path, Path]
 ) -> None:
+    """A visitor who is already signed in is redirected from the public page's ask link."""
     guests = Guests(anna.home.path)
     wait_for("the host", guests.launcher)
     phone = Phone(int(anna.home.config().guests.rpartition(":")[2]), files[0])
@@ -300,7 +303,7 @@ def test_a_certificate_close_to_expiry_is_reported(
     tmp_path: Path,
     days: int,
     is_fine: bool,
-    says: str,  # a row of the table
+    says: str,  # expected in the diagnostic's detail text
 ) -> None:
     chain, key = tmp_path / "chain", tmp_path / "key"
     write_certificate(chain, key, NAME, days)

@@ -43,7 +43,7 @@ http {{
 }}"""
 
 
-class Led:
+class ProxiedNode:
     """A node behind nginx, which listens on one port for each proxy configuration under test.
 
     Browsers know only the port in the node's public URL.
@@ -89,42 +89,42 @@ def _listens(port: int) -> bool:
 
 
 @pytest.fixture(scope="module")
-def led(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Led]:
+def proxied(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ProxiedNode]:
     program = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
     if program is None:
         pytest.skip("nginx is missing; `make test-deps` installs it")
-    led = Led(tmp_path_factory.mktemp("n"))
-    words = [program, "-p", str(led.folder), "-c", "nginx.conf", "-e", "log"]
+    proxied = ProxiedNode(tmp_path_factory.mktemp("n"))
+    words = [program, "-p", str(proxied.folder), "-c", "nginx.conf", "-e", "log"]
     with subprocess.Popen(words) as nginx:
-        led.home.start()
+        proxied.home.start()
         try:
-            led.home.wait_until_up()
-            wait_for("nginx", lambda: all(map(_listens, led.guest_ports.values())))
-            yield led
+            proxied.home.wait_until_up()
+            wait_for("nginx", lambda: all(map(_listens, proxied.guest_ports.values())))
+            yield proxied
         finally:
             nginx.terminate()
-            led.home.stop()
+            proxied.home.stop()
 
 
 @pytest.mark.parametrize("setup", SETUPS)
-def test_forms_are_accepted_and_events_are_not_buffered(led: Led, setup: str) -> None:
-    port, link = led.ports[setup], led.home.post("/v1/page", {"scope": "whole"})["link"]
-    with led.ask(port, f"GET {urlsplit(link).path}") as entered:
+def test_forms_are_accepted_and_events_are_not_buffered(proxied: ProxiedNode, setup: str) -> None:
+    port, link = proxied.ports[setup], proxied.home.post("/v1/page", {"scope": "whole"})["link"]
+    with proxied.ask(port, f"GET {urlsplit(link).path}") as entered:
         cookie = entered.headers["Set-Cookie"].partition(";")[0]
-    with led.ask(port, "GET /live", Cookie=cookie) as news:
+    with proxied.ask(port, "GET /live", Cookie=cookie) as news:
         assert news.readline().startswith(b"retry:")
-    for origin, status in ((f"https://{led.host}", 303), ("https://other.test", 403)):
-        with led.ask(port, "POST /rules", "words=low", Cookie=cookie, Origin=origin) as sent:
+    for origin, status in ((f"https://{proxied.host}", 303), ("https://other.test", 403)):
+        with proxied.ask(port, "POST /rules", "words=low", Cookie=cookie, Origin=origin) as sent:
             assert sent.status == status
 
 
 @pytest.mark.parametrize("setup", SETUPS)
-def test_guest_pages_accept_only_their_own_origin(led: Led, setup: str) -> None:
+def test_guest_pages_accept_only_their_own_origin(proxied: ProxiedNode, setup: str) -> None:
     def page(origin: str) -> str:
-        with led.ask(led.guest_ports[setup], "POST /rules", Origin=origin) as sent:
+        with proxied.ask(proxied.guest_ports[setup], "POST /rules", Origin=origin) as sent:
             return "" if sent.status == 502 else sent.read().decode()
 
     assert "from another website" in wait_for(
         "the guests' pages", lambda: page("https://other.test")
     )
-    assert "from another website" not in page(f"https://{led.host}")
+    assert "from another website" not in page(f"https://{proxied.host}")

@@ -19,14 +19,14 @@ from passby.node.web.session_scopes import may, rights
 SEEN_BY: Final[dict[str, tuple[Scope, ...]]] = {
     "Ladder": ("look", "door", "whole"),
     "Ring twice.": ("door", "whole"),  # a message
-    "77.77": ("door", "whole"),  # a price offer that a neighbour sent only to her
+    "77.77": ("door", "whole"),  # a price offer that a neighbour sent only to Anna
     "You’ve requested this item": ("door", "whole"),
-    "192.0.2.77": ("whole",),  # an address that she has blocked
-    "Grandma": ("whole",),  # her name for a place
-    "Diary": ("whole",),  # one of her items
-    "Under the bed": ("whole",),  # a note about it
+    "192.0.2.77": ("whole",),  # an IP address that Anna has blocked
+    "Grandma": ("whole",),  # the name of one of Anna's saved places
+    "Diary": ("whole",),  # one of Anna's inventory items
+    "Under the bed": ("whole",),  # a note on that item
     "Trombone": ("whole",),  # a private saved search
-    "Secret office": ("whole",),  # the end of her route
+    "Secret office": ("whole",),  # the destination of Anna's route
     "min detour": ("whole",),  # a wanted item on that route
 }
 """Texts that appear in Anna's web UI, each with the session scopes that may see it."""

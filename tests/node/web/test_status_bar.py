@@ -20,7 +20,9 @@ async def test_the_connectivity_status_reports_the_number_of_stored_chains(servi
     assert service.health.connectivity()["chains"] == chains.reader.counts().authors == 2
 
 
-async def test_the_status_bar_reports_missing_peers_without_counting_entries(service, monkeypatch):
+async def test_the_status_bar_warns_that_there_are_no_peers_without_running_a_ledger_count(
+    service, monkeypatch
+):
     chains = service.participant.chains
     with monkeypatch.context() as patch:
         patch.setattr(chains.reader, "counts", lambda: pytest.fail("counted the entries"))

@@ -39,7 +39,7 @@ def _trade(**leg: object) -> Any:
         ({"when": "Tuesday at 11:00"}, "2030-04-02 11:00"),
     ],
 )
-def test_a_new_day_keeps_the_agreed_time_unless_another_is_given(
+def test_rescheduling_to_a_new_day_keeps_the_agreed_time_unless_another_is_given(
     form: dict[str, str], expected: str
 ) -> None:
     assert suggested_ms(form, _trade(), NOW_MS, ZONE) == _ms(expected)
@@ -54,7 +54,7 @@ def test_an_invalid_or_past_time_is_refused(day: str, hour: str) -> None:
         suggested_ms({"date": day, "time": hour}, _trade(), NOW_MS, ZONE)
 
 
-def test_a_loan_cannot_be_shortened_because_the_due_date_would_not_change() -> None:
+def test_rescheduling_a_loan_to_an_earlier_return_date_is_refused() -> None:
     loan = _trade(back_by_ms=_ms("2030-04-05 12:00"))
     assert time_picker(loan, NOW_MS, ZONE).first_date == "2030-04-05"
     with pytest.raises(UsageError, match="later return date"):

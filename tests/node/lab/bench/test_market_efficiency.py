@@ -48,7 +48,7 @@ def test_the_same_seed_gives_the_same_trades_and_nothing_is_oversold(
 
 @needs_data
 @pytest.mark.system
-def test_bidding_yields_more_welfare_than_first_come_but_no_more_than_the_optimum(
+def test_bidding_beats_first_come_first_served_but_does_not_exceed_the_optimal_welfare(
     town: Town,
 ) -> None:
     pytest.importorskip("scipy")
@@ -69,19 +69,20 @@ def test_the_optimal_welfare_is_zero_with_only_one_participant(town: Town) -> No
     assert alone == 0
 
 
-def test_a_quarter_of_the_people_are_dishonest_and_every_behaviour_occurs() -> None:
+def test_a_quarter_of_the_simulated_traders_are_dishonest_and_every_behaviour_occurs() -> None:
     kinds = market_efficiency.kinds_with_liars(1, 200)
     assert sum(kind is not Behaviour.HONEST for kind in kinds) == 50
     assert set(kinds) == set(Behaviour)
 
 
-def test_a_market_too_easy_to_be_informative_is_refused() -> None:
+def test_a_workload_is_refused_if_first_come_first_served_is_already_near_optimal() -> None:
     market_efficiency.refuse_the_easy(0.8)
     with pytest.raises(LocalError, match=r"too easy.* 0\.9"):
         market_efficiency.refuse_the_easy(0.9)
 
 
-def test_bystanders_distrust_a_trader_with_a_completed_trade_only_after_two_accusations() -> None:
+def test_a_victim_distrusts_a_trader_at_once_but_others_need_two_accusations() -> None:
+    """The simulated trader has one completed trade on record."""
     memory = Memory()
     memory.kept(1, 2)
     memory.broke(1, by=3)

@@ -41,7 +41,7 @@ def test_a_load_without_deliveries_has_no_cost_per_delivery() -> None:
 
 
 @pytest.mark.parametrize("capacity", [15, 35, 99, 100, 171, 319, 330, 439, 600])
-def test_the_rate_search_closely_finds_the_maximum_throughput_in_at_most_11_trials(
+def test_the_rate_search_approximates_the_maximum_throughput_in_at_most_11_trials(
     capacity: int,
 ) -> None:
     attempts = search(lambda rate: rate <= capacity)

@@ -121,9 +121,10 @@ def check_result(result: dict[str, Any]) -> None:
 
 
 @pytest.mark.core
-def test_the_story_only_demo_prints_a_command_for_each_step_in_an_empty_environment(
+def test_the_story_only_demo_prints_a_passby_command_for_each_step(
     tmp_path: Path,
 ) -> None:
+    """`--story-only` plays just the scripted scenario. It runs here with almost no environment."""
     demo = subprocess.run(
         [
             sys.executable,
@@ -158,7 +159,9 @@ def test_the_story_only_demo_prints_a_command_for_each_step_in_an_empty_environm
 
 
 @pytest.mark.slow
-def test_the_story_plays_and_then_a_seller_answers_the_users_own_request(tmp_path: Path) -> None:
+def test_after_the_scripted_demo_the_user_can_complete_a_trade_with_a_simulated_seller(
+    tmp_path: Path,
+) -> None:
     passby = [sys.executable, "-m", "passby.node.cli"]
     terminal, stdin = pty.openpty()
     demo = subprocess.Popen(

@@ -30,7 +30,7 @@ async def ring(world: MemoryWorld, count: int) -> AsyncIterator[dict[PeerId, Mem
     nodes = {f"n{i}": world.node(f"n{i}") for i in range(count)}
     stop = trio.Event()
 
-    async def live(node: MemoryNetwork, task_status: trio.TaskStatus[None]) -> None:
+    async def run_node(node: MemoryNetwork, task_status: trio.TaskStatus[None]) -> None:
         async with node.run():
             await node.subscribe(TOPIC)
             task_status.started()
@@ -40,14 +40,14 @@ async def ring(world: MemoryWorld, count: int) -> AsyncIterator[dict[PeerId, Mem
         for node in nodes.values():
             node.on_gossip(Ear())
             node.handle(ECHO, echo)
-            await nursery.start(live, node)
+            await nursery.start(run_node, node)
         for i, node in enumerate(nodes.values()):
             await node.connect(nodes[f"n{(i + 1) % count}"].addresses()[0])
         yield nodes
         stop.set()
 
 
-def heard(node: MemoryNetwork) -> list[bytes]:
+def received_gossip(node: MemoryNetwork) -> list[bytes]:
     assert isinstance(node._judge, Ear)
     return node._judge.data()
 
@@ -106,8 +106,8 @@ def test_a_partition_breaks_streams_and_peers_reconnect_when_it_ends() -> None:
             await nodes["n0"].publish(TOPIC, b"alone")
             await nodes["n2"].publish(TOPIC, b"the others")
             await trio.sleep(60)
-            assert heard(nodes["n0"]) == []
-            assert heard(nodes["n1"]) == heard(nodes["n3"]) == [b"the others"]
+            assert received_gossip(nodes["n0"]) == []
+            assert received_gossip(nodes["n1"]) == received_gossip(nodes["n3"]) == [b"the others"]
             world.heal()
             await trio.sleep(2 * limits.REDIAL_MAX_S)
             assert set(nodes["n0"].peers()) == {"n1", "n3"}
@@ -137,12 +137,12 @@ def test_lost_gossip_never_arrives_and_duplicated_gossip_arrives_once() -> None:
         async with ring(deaf, 3) as nodes:
             await nodes["n0"].publish(TOPIC, b"news")
             await trio.sleep(1)
-            assert heard(nodes["n1"]) == heard(nodes["n2"]) == []
+            assert received_gossip(nodes["n1"]) == received_gossip(nodes["n2"]) == []
         twice = MemoryWorld(1, NetworkFaults(duplication=1.0))
         async with ring(twice, 3) as nodes:
             await nodes["n0"].publish(TOPIC, b"news")
             await trio.sleep(1)
-            assert heard(nodes["n1"]) == heard(nodes["n2"]) == [b"news"]
+            assert received_gossip(nodes["n1"]) == received_gossip(nodes["n2"]) == [b"news"]
 
     simulate(1, story)
 
@@ -160,8 +160,8 @@ def test_gossip_can_be_reordered_but_streams_cannot() -> None:
             await stream.close()
             assert await read_all(stream) == b"".join(sent)
             await trio.sleep(10)
-            assert heard(nodes["n1"]) != sent
-            assert sorted(heard(nodes["n1"])) == sent
+            assert received_gossip(nodes["n1"]) != sent
+            assert sorted(received_gossip(nodes["n1"])) == sent
 
     simulate(1, story)
 
@@ -170,11 +170,11 @@ def test_a_stream_to_a_peer_that_never_reads_eventually_fails() -> None:
     async def story(_: random.Random) -> None:
         world = MemoryWorld(1)
 
-        async def deaf(_: Stream) -> None:
+        async def never_read(_: Stream) -> None:
             await trio.sleep_forever()
 
         async with ring(world, 2) as nodes:
-            nodes["n1"].handle("/deaf", deaf)
+            nodes["n1"].handle("/deaf", never_read)
             stream = await nodes["n0"].open_stream("n1", "/deaf")
             with pytest.raises(RemoteError):
                 await stream.send_all(bytes(1 << 20))

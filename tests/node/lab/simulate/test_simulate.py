@@ -88,7 +88,7 @@ def test_random_faults_stay_within_the_scenarios_limits() -> None:
 
 
 @pytest.mark.slow
-def test_entries_above_the_gossip_budget_arrive_before_the_periodic_head_exchange() -> None:
+def test_entries_over_the_gossip_rate_limit_arrive_without_waiting_for_periodic_sync() -> None:
     busy = msgspec.structs.replace(SMALL, nodes=8, duration_s=3, rate_per_s=40)
     strangers = run(busy, 1).figures.p99_ms
     followed = run(msgspec.structs.replace(busy, followed=7), 1).figures.p99_ms
@@ -127,16 +127,18 @@ async def street() -> tuple[list[SimulatedNode], Author]:
     author.note()
     village.villagers[0].key = author.key
     for villager in village.villagers:
-        await give(villager, author)
+        await store_entries(villager, author)
     return village.villagers, author
 
 
-async def give(villager: SimulatedNode, author: Author, count: int | None = None) -> None:
+async def store_entries(villager: SimulatedNode, author: Author, count: int | None = None) -> None:
     storage = InlineStorage(villager.store, villager.key.public)
     await storage.admit(author.records[:count], SignatureCheck.EACH)
 
 
-def hold(villagers: list[SimulatedNode], author: Author, *liars: SimulatedNode) -> TownVerdict:
+def check_guarantees(
+    villagers: list[SimulatedNode], author: Author, *liars: SimulatedNode
+) -> TownVerdict:
     """Check the simulator's guarantees on these nodes. `liars` are the nodes known to fork."""
     said = {author.public: [record.entry.id for record in author.records]}
     return check_properties(villagers, lambda _: [one.name for one in villagers], said, liars)
@@ -144,14 +146,14 @@ def hold(villagers: list[SimulatedNode], author: Author, *liars: SimulatedNode) 
 
 async def test_the_verdict_holds_if_all_nodes_have_the_same_entries() -> None:
     villagers, author = await street()
-    assert hold(villagers, author).holds
+    assert check_guarantees(villagers, author).holds
 
 
 async def test_the_verdict_names_lagging_nodes_and_lost_entries() -> None:
     villagers, author = await street()
     author.note()
-    await give(villagers[0], author)
-    verdict = hold(villagers, author)
+    await store_entries(villagers[0], author)
+    verdict = check_guarantees(villagers, author)
     assert verdict.heads_converged == ["v01 has 3 of v00, not 4"]
     lost = author.records[-1].entry.id.hex()[:12]
     assert verdict.nothing_acknowledged_lost == [f"v01 lacks {lost} of v00"]
@@ -162,19 +164,19 @@ async def test_the_verdict_names_an_honest_author_whose_chain_a_node_treats_as_f
     villagers, author = await street()
     other = author.fork(3)
     other.say(201)
-    await give(villagers[1], other)
-    verdict = hold(villagers, author)
+    await store_entries(villagers[1], other)
+    verdict = check_guarantees(villagers, author)
     assert verdict.no_honest_author_frozen == ["v01 holds v00 for false"]
 
 
 async def test_the_verdict_names_nodes_that_have_not_detected_a_fork() -> None:
     villagers, author = await street()
     liar, honest = villagers
-    assert hold([honest], author, liar).forks_proven == ["v01 believes v00"]
+    assert check_guarantees([honest], author, liar).forks_proven == ["v01 believes v00"]
     other = author.fork(3)
     other.say(201)
-    await give(honest, other)
-    assert not hold([honest], author, liar).forks_proven
+    await store_entries(honest, other)
+    assert not check_guarantees([honest], author, liar).forks_proven
 
 
 def test_the_command_exits_with_1_if_a_guarantee_fails(
@@ -284,7 +286,7 @@ def test_linear_and_power_fits_are_correct() -> None:
 
 
 @pytest.mark.slow
-def test_a_sweep_writes_charts_and_json(
+def test_a_parameter_sweep_writes_charts_and_json(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for name, few in (("NODES", (4, 6)), ("CELLS", (1, 2)), ("RATES", (1.0, 2.0))):

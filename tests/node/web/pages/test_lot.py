@@ -22,7 +22,7 @@ MARKUP: Final = '<img src=x onerror=alert(1)> "quoted" {{ 7 * 7 }}'
 HOUR_MS: Final = 3_600_000
 
 
-def test_one_sentence_publishes_a_listing_and_a_neighbour_requests_it(
+def test_a_listing_published_from_one_sentence_can_be_requested_by_a_neighbour(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, bo = both
@@ -196,7 +196,9 @@ def test_a_search_alert_stays_private_but_a_neighbour_can_answer_a_wanted_listin
     assert bo.read(own).count("Anna is offering it to you") == 1
 
 
-def test_a_question_opens_a_conversation(both: tuple[Browser, Browser]) -> None:
+def test_asking_a_question_about_a_listing_opens_a_conversation(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     path = seen(bo, listed(anna, name="Ladder"))
     assert bo.post(f"{path}/question", question=" ").status == 422
@@ -260,7 +262,7 @@ def test_the_preview_shows_the_same_illustration_as_the_published_listing(
     assert "/art/bicycle.svg" in anna.get(up).page
 
 
-def test_the_more_in_this_area_link_opens_a_search_in_the_listings_cell(
+def test_the_link_to_more_listings_nearby_opens_a_search_in_the_listings_map_cell(
     both: tuple[Browser, Browser],
 ) -> None:
     anna, bo = both

@@ -16,7 +16,7 @@ from passby.protocol.keys import SIGNATURE_BYTES
 pytestmark = pytest.mark.e2e
 
 
-def _doctor(browser: Browser, change: Callable[[sqlite3.Connection], None]) -> Browser:
+def _tamper(browser: Browser, change: Callable[[sqlite3.Connection], None]) -> Browser:
     """Change a node's ledger while it is stopped, and start it without self-repair."""
     browser.home.stop()
     ledger = sqlite3.connect(browser.home.home.database_path)
@@ -38,12 +38,12 @@ def _repair(browser: Browser) -> Browser:
     return Browser(node)
 
 
-def _say_900(ledger: sqlite3.Connection) -> None:
+def _falsify_cached_stock(ledger: sqlite3.Connection) -> None:
     """Falsify the listing's cached stock to 900 ml, leaving its signed entries intact."""
     assert ledger.execute("UPDATE lots SET remaining = 900 WHERE remaining = 746").rowcount == 1
 
 
-def _forge_900(ledger: sqlite3.Connection) -> None:
+def _forge_signed_stock(ledger: sqlite3.Connection) -> None:
     """Forge the signed entry and its index, so that the database looks consistent."""
     ((place, raw),) = ledger.execute("SELECT place, raw FROM entries WHERE instr(raw, x'CD02EA')")
     forged = raw.replace((746).to_bytes(2, "big"), (900).to_bytes(2, "big"))
@@ -65,7 +65,7 @@ def test_a_recount_verifies_the_stock_and_detects_a_tampered_ledger(
         counted = browser.read(path, count="again")
         assert "Listed" in counted
         assert "200 ml Available 746 ml Verified just now from 2 signatures." in counted
-    bo = _doctor(bo, _say_900)
+    bo = _tamper(bo, _falsify_cached_stock)
     wait_for("the false sum", lambda: "900 ml left" in bo.read(path))
     counted = bo.read(path, count="again")
     assert "The quantity shown (900 ml) doesn’t match Anna’s signed records" in counted
@@ -75,7 +75,7 @@ def test_a_recount_verifies_the_stock_and_detects_a_tampered_ledger(
     counted = bo.read(path, count="again")
     assert "The quantity shown" not in counted
     assert "Available 746 ml Verified just now" in counted
-    bo = _doctor(bo, _forge_900)
+    bo = _tamper(bo, _forge_signed_stock)
     counted = bo.read(path, count="again")
     assert "the data on this device doesn’t match Anna’s signed records" in counted
     assert "Verified just now" not in counted

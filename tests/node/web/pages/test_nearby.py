@@ -14,9 +14,10 @@ from passby.node.web.http_base import SHOWN_NEAR
 pytestmark = pytest.mark.e2e
 
 
-def test_the_alert_form_explains_the_phrase_on_my_way_and_strips_it_from_the_title(
+def test_the_alert_form_recognises_a_commute_in_the_search_text_and_omits_it_from_the_title(
     both: tuple[Browser, Browser],
 ) -> None:
+    """For "flour on my way to work", it explains route matching and saves "Flour"."""
     _anna, bo = both
     preview = bo.get("/look?what=flour+on+my+way+to+work")
     assert "are matched along all your routes" in words(preview)

@@ -1,4 +1,7 @@
-"""The listing form publishes what its fields show, and its edit form saves what was changed."""
+"""The listing form publishes what its fields show, and its edit form saves what was changed.
+
+Quick fill is the box in which the user types one sentence to fill in the form's fields.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,7 @@ def lot_of(browser: Browser, answer: Answer) -> Any:
     return browser.home.get(answer.goes_to.partition("?")[0].replace("/thing/", "/v1/lots/"))
 
 
-def at(time: str) -> int:
+def timestamp_ms(time: str) -> int:
     return int(
         datetime.fromisoformat(f"{SOON}T{time}").replace(tzinfo=local_zone()).timestamp() * 1000
     )
@@ -67,7 +70,9 @@ def test_the_title_is_published_as_typed(both: tuple[Browser, Browser]) -> None:
     assert (lot["name"], lot["remaining"], lot["price"]["minor"]) == (title, 1, 700)
 
 
-def test_quick_fill_tells_wanted_listings_from_offers(both: tuple[Browser, Browser]) -> None:
+def test_quick_fill_distinguishes_wanted_listings_from_offers(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, _ = both
     for sentence, way in {
         "Looking for rain boots, up to 5 €": "wanted",
@@ -198,7 +203,10 @@ def test_editing_changes_only_the_edited_fields(both: tuple[Browser, Browser]) -
     form = {"name": "Pears", "text": "Ripe.\r\nSweet.", "quantity": "10", "unit": "KGM"}
     form |= {"price": "2", "final_price": "1", "final_at": f"{SOON}T18:00", "repeat": "604800"}
     before = lot_of(anna, submit(anna, **form, until=str(SOON), until_time="19:30"))
-    assert (before["until_ms"], before["price"]["knots"][-1]) == (at("19:30"), [at("18:00"), 100])
+    assert (before["until_ms"], before["price"]["knots"][-1]) == (
+        timestamp_ms("19:30"),
+        [timestamp_ms("18:00"), 100],
+    )
     path = f"/thing/{before['id']}/edit"
     assert fields_of(anna.get(path))["repeat"] == "604800"
     assert lot_of(anna, submit(anna, path))["entry"] == before["entry"]
@@ -225,7 +233,9 @@ def test_an_open_edit_form_does_not_restore_sold_stock(both: tuple[Browser, Brow
     assert lot_of(anna, anna.post(f"/thing/{lot}/resume"))["remaining"] == 4
 
 
-def test_a_loan_shows_its_deposit_and_takes_a_pickup_time(both: tuple[Browser, Browser]) -> None:
+def test_a_loan_listing_shows_its_deposit_and_can_be_requested_with_a_pickup_time(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     lot = lot_of(anna, submit(anna, name="Sander", way="lend", loan="3", deposit="20"))
     path = seen(bo, lot["id"])
@@ -237,7 +247,7 @@ def test_a_loan_shows_its_deposit_and_takes_a_pickup_time(both: tuple[Browser, B
     assert "Choose a pickup date as well." in words(bo.post(form.action, **fields))
     trade = bo.post(form.action, **fields | {"day": str(SOON)}).goes_to
     (leg,) = bo.home.get(trade.replace("/trade/", "/v1/trades/"))["legs"]
-    assert (leg["handover_until_ms"], leg["deposit_minor"]) == (at("18:00"), 2000)
+    assert (leg["handover_until_ms"], leg["deposit_minor"]) == (timestamp_ms("18:00"), 2000)
     sale = lot_of(anna, submit(anna, f"{path}/edit", way="sell", price="35"))
     assert (sale["lent_s"], sale["deposit_minor"], sale["total_minor"]) == (None, None, 3500)
 

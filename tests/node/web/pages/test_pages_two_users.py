@@ -46,7 +46,7 @@ def taken_photo(width: int = 2000, height: int = 1500) -> bytes:
     return made.getvalue()
 
 
-def tells_nothing(jpeg: bytes) -> bool:
+def has_no_metadata(jpeg: bytes) -> bool:
     """Return whether a photo has no metadata."""
     with Image.open(io.BytesIO(jpeg)) as shown:
         shown.load()
@@ -135,7 +135,7 @@ def test_a_photo_is_seen_on_the_neighbours_page(
     assert small in page.get("/near").decode()
     for path, side in ((small, 320), (large, 1280)):
         jpeg = page.get(path)
-        assert tells_nothing(jpeg)
+        assert has_no_metadata(jpeg)
         assert max(Image.open(io.BytesIO(jpeg)).size) == side
     anna.post(f"/v1/lots/{lot['id']}/close")
     wait_for("its end", lambda: not bo.get("/v1/book")["lots"])
@@ -171,7 +171,7 @@ def test_a_peers_event_stream_reports_the_remaining_stock_after_each_listing_cha
     threading.Thread(target=listen, daemon=True).start()
     (eggs,) = anna.post("/v1/lots", {"lots": [LADDER | {"name": "Eggs", "amount": 6}]})["results"]
 
-    def left() -> list[int]:
+    def remaining_amounts() -> list[int]:
         return [one["remaining"] for one in heard if one["kind"] == "lot" and one["lot"] == lot]
 
     lot = eggs["id"]
@@ -182,10 +182,10 @@ def test_a_peers_event_stream_reports_the_remaining_stock_after_each_listing_cha
         ("resume", {}),
         ("close", {}),
     ):
-        before = left()
+        before = remaining_amounts()
         anna.post(f"/v1/lots/{lot}/{step}", body)
-        wait_for(step, lambda before=before: len(left()) > len(before))  # type: ignore[misc]
-    assert left() == [4, 0, 4, 0]
+        wait_for(step, lambda before=before: len(remaining_amounts()) > len(before))  # type: ignore[misc]
+    assert remaining_amounts() == [4, 0, 4, 0]
 
 
 def test_a_map_area_links_to_its_listings(both: tuple[LocalNode, LocalNode]) -> None:

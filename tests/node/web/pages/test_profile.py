@@ -26,7 +26,7 @@ def ben(ada: Operator, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Loc
         yield node
 
 
-def test_a_new_guest_sees_a_distant_reviewers_review_marked_as_not_counted(
+def test_a_review_by_someone_outside_the_viewers_web_of_trust_is_marked_as_not_counted(
     ada: Operator, ben: LocalNode
 ) -> None:
     author, carla = ada.get("/v1/id")["author"], ada.take("Carla")
@@ -73,7 +73,7 @@ def test_the_cli_lists_reviews_and_replies(ada: Operator, ben: LocalNode) -> Non
     assert activity.count("Reviewed Apples") == activity.count("Replied to a review") == 1
 
 
-def test_a_refused_link_stays_in_the_join_form(ben: LocalNode) -> None:
+def test_the_join_form_keeps_an_invalid_invite_link_after_rejecting_it(ben: LocalNode) -> None:
     refused = Browser(ben).post("/join", address="passby://join/typo")
     assert refused.status == 422
     assert 'value="passby://join/typo"' in refused.page

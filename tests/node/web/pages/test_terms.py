@@ -36,7 +36,9 @@ def test_a_quoted_loan_is_accepted_with_the_deposit_that_was_shown(
     assert bo.home.get(trade.replace("/trade/", "/v1/trades/"))["legs"][0]["deposit_minor"] == 2000
 
 
-def test_a_lender_names_a_price_for_the_requested_period(both: tuple[Browser, Browser]) -> None:
+def test_a_lenders_counter_offer_also_agrees_to_the_requested_return_date(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = both
     path = seen(bo, listed(anna, name="Trailer", price=PRICE, amount=1, lent_s=86_400))
     day = datetime.now().astimezone().date() + timedelta(days=3)

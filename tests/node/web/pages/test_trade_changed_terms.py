@@ -68,13 +68,13 @@ def _changed(anna: Browser, bo: Browser, lot: str, changes: dict[str, Any]) -> N
     wait_for("the change", lambda: bo.home.get(f"/v1/lots/{lot}") != before)
 
 
-def _asked_for(bo: Browser, lot: str) -> list[dict[str, Any]]:
+def _requests_for(bo: Browser, lot: str) -> list[dict[str, Any]]:
     """Return Bo's requests for a listing."""
     trades = bo.home.get("/v1/trades")["trades"]
     return [leg for trade in trades for leg in trade["legs"] if leg["first"] == lot]
 
 
-class Asking:
+class RequestScenario:
     """A scenario in which the seller edits an offer while the buyer reviews a request for it."""
 
     name = "Vase"
@@ -97,10 +97,10 @@ class Asking:
         _changed(self.anna, self.bo, self.lot["id"], _changes()[value])
 
     def agreed(self) -> object:
-        return _asked_for(self.bo, self.lot["id"])
+        return _requests_for(self.bo, self.lot["id"])
 
 
-class Swapping(Asking):
+class SwapScenario(RequestScenario):
     """A scenario in which the seller edits an offer while the buyer reviews a swap for it."""
 
     def __init__(self, anna: Browser, bo: Browser) -> None:
@@ -120,7 +120,7 @@ class Swapping(Asking):
         return Program(self.bo, "/v1/trades", body, shown.value.now)
 
 
-class Haggling(Asking):
+class BidScenario(RequestScenario):
     """A scenario in which the buyer sends a new bid while the seller reviews the previous one."""
 
     name = "Mirror"
@@ -156,7 +156,7 @@ class Haggling(Asking):
         ]
 
 
-class PuttingOff(Asking):
+class RescheduleScenario(RequestScenario):
     """A scenario in which the seller changes a proposed pickup time while the buyer reviews it."""
 
     def __init__(self, anna: Browser, bo: Browser) -> None:
@@ -195,10 +195,10 @@ class PuttingOff(Asking):
 TABLE: Final = [
     (step, way, value)
     for step, ways, values in (
-        (Asking, ("program", "page", "terminal"), tuple(_changes())),
-        (Swapping, ("program", "terminal"), ("amount", "day", "place", "name", "deposit")),
-        (Haggling, ("program", "page", "terminal"), ("price", "amount")),
-        (PuttingOff, ("program", "page", "terminal"), ("day",)),
+        (RequestScenario, ("program", "page", "terminal"), tuple(_changes())),
+        (SwapScenario, ("program", "terminal"), ("amount", "day", "place", "name", "deposit")),
+        (BidScenario, ("program", "page", "terminal"), ("price", "amount")),
+        (RescheduleScenario, ("program", "page", "terminal"), ("day",)),
     )
     for way in ways
     for value in values
@@ -209,7 +209,7 @@ QUANTITY_REFUSALS = {"amount": "Only 2 pc left", "unit": "measured in g, not in 
 TABLE = [
     (step, way, value)
     for step, way, value in TABLE
-    if not (step is Asking and way == "terminal" and value in QUANTITY_REFUSALS)
+    if not (step is RequestScenario and way == "terminal" and value in QUANTITY_REFUSALS)
 ]
 
 
@@ -217,7 +217,7 @@ TABLE = [
 def test_buy_sends_no_request_if_the_confirmed_quantity_is_no_longer_available(
     value: str, refusal: str, both: tuple[Browser, Browser]
 ) -> None:
-    matter = Asking(*both)
+    matter = RequestScenario(*both)
     with Terminal(matter.bo, f"buy {matter.lot['id'][:12]} --amount all") as shown:
         matter.change(value)
         assert refusal in shown.yes()
@@ -226,7 +226,7 @@ def test_buy_sends_no_request_if_the_confirmed_quantity_is_no_longer_available(
 
 @pytest.mark.parametrize(("step", "way", "value"), TABLE)
 def test_a_confirmation_applies_only_to_the_terms_that_were_shown(
-    step: type[Asking], way: str, value: str, both: tuple[Browser, Browser]
+    step: type[RequestScenario], way: str, value: str, both: tuple[Browser, Browser]
 ) -> None:
     matter = step(*both)
     with matter.look(way) as shown:
@@ -238,13 +238,13 @@ def test_a_confirmation_applies_only_to_the_terms_that_were_shown(
     assert wait_for("the yes", matter.agreed)
 
 
-def test_an_api_request_without_seen_terms_uses_the_current_ones(
+def test_an_api_request_that_omits_the_seen_field_uses_the_current_terms(
     both: tuple[Browser, Browser],
 ) -> None:
     lot = _offered(*both)["id"]
     _changed(*both, lot, _changes()["price"])
     both[1].home.post("/v1/trades", {"lot": lot})
-    (leg,) = _asked_for(both[1], lot)
+    (leg,) = _requests_for(both[1], lot)
     assert leg["total_minor"] == 6000
 
 
@@ -344,7 +344,7 @@ def test_the_trade_page_accepts_only_the_terms_that_it_shows(both: tuple[Browser
     bo.home.wait_for_state(trade.rpartition("/")[2], "CANCELLED")
 
 
-def _typed(who: Browser, line: str) -> None:
+def _run_cli(who: Browser, line: str) -> None:
     assert run([*line.split(), "--home", str(who.home.home.path)]) == 0
 
 
@@ -354,14 +354,14 @@ def test_a_request_is_accepted_at_the_reduced_price_that_the_buyer_was_told(
     """The seller cuts the price after the request, and accepts in the CLI or the web app."""
     anna, bo = both
     for says_yes in (
-        lambda trade: _typed(anna, f"accept {trade[:12]}"),
+        lambda trade: _run_cli(anna, f"accept {trade[:12]}"),
         lambda trade: anna.post(f"/trade/{trade}/yes", **_fields(anna.get(f"/trade/{trade}").page)),
     ):
         lot = listed(anna, name="Curtains", price={**EURO, "minor": 1500})
         seen(bo, lot)
         trade = bo.home.post("/v1/trades", {"lot": lot, "request": ""})["id"]
         anna.home.wait_for_trade(trade)
-        _typed(anna, f"edit {lot[:12]} 2 euro cheaper")
+        _run_cli(anna, f"edit {lot[:12]} 2 euro cheaper")
         wait_for("the price", lambda lot=lot: bo.home.get("/v1/quotes")["quotes"])  # type: ignore[misc]
         says_yes(trade)
 
@@ -386,7 +386,7 @@ def test_a_suggested_command_never_pays_more_than_the_price_shown_with_it(
     _changed(anna, bo, lot, {"price": {**EURO, "minor": 2000}})
     assert run(shlex.split(line)) == Exit.REFUSED
     assert "The price of “Vase” has changed from 12.00 EUR to 20.00 EUR." in capsys.readouterr().err
-    assert _asked_for(bo, lot) == []
+    assert _requests_for(bo, lot) == []
     assert run(shlex.split(line.replace("12.00", "20.00"))) == 0
 
 

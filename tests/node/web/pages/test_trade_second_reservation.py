@@ -27,7 +27,7 @@ def request(anna, bo, name):
 def strangers(both):
     anna, bo = both
     bo_key = bo.home.get("/v1/id")["author"]
-    anna.home.post("/v1/vouches", {"author": bo_key, "stands": False})  # the invite made her vouch
+    anna.home.post("/v1/vouches", {"author": bo_key, "stands": False})  # undo the invite's vouch
     assert anna.post(f"/trade/{request(anna, bo, 'Chairs')}/yes").status == 303
     return both
 

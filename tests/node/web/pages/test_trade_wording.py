@@ -12,15 +12,15 @@ pytestmark = pytest.mark.e2e
 PRICE = {"minor": 3000, "per_amount": 1, "currency": "EUR"}
 
 
-def shows(person, path, text):
+def wait_for_text(person, path, text):
     wait_for(text, lambda: text in person.read(path))
 
 
-def test_the_accept_card_in_a_chat_has_the_pickup_day(both):
+def test_the_prompt_to_accept_a_request_in_a_chat_shows_the_requested_pickup_day(both):
     anna, bo = both
     day = str(date.today() + timedelta(days=3))  # noqa: DTZ011 - the picker uses local dates
     path = bo.post(f"{seen(bo, listed(anna, name='Drill'))}/ask", day=day).goes_to
-    shows(anna, path, "Requested pickup: ")
+    wait_for_text(anna, path, "Requested pickup: ")
     when = anna.read(path).partition("Requested pickup: ")[2][:9]
     card = f"Accept Bo’s request? Requested pickup: {when}"
     assert card in anna.read("/messages", q="Drill")
@@ -31,18 +31,18 @@ def test_a_buyer_who_asked_about_a_listing_is_notified_when_its_price_drops(both
     lot = listed(anna, name="Bookcase", price=PRICE)
     assert bo.post(f"{seen(bo, lot)}/question", question="How tall?").status == 303
     assert anna.home.run_command("listing", "edit", lot, "--price", "24EUR").returncode == 0
-    shows(bo, "/notifications", "Price drop: “Bookcase” is now €24 (was €30).")
+    wait_for_text(bo, "/notifications", "Price drop: “Bookcase” is now €24 (was €30).")
 
 
 def test_an_accepted_price_offer_is_labelled_as_accepted_on_every_page(both):
     anna, bo = both
     listing = seen(bo, listed(anna, name="Mirror", price=PRICE))
     assert bo.post(f"{listing}/ask", price="20").status == 303
-    shows(anna, "/notifications", "Bo offered €20 for “Mirror”.")
+    wait_for_text(anna, "/notifications", "Bo offered €20 for “Mirror”.")
     (offer,) = anna.home.get("/v1/price-offers")["offers"]
     assert anna.post(f"/price-offers/{offer['id']}/accept").status == 303
     for path in ("/notifications", listing, "/messages"):
-        shows(bo, path, "Anna accepted at €20")
+        wait_for_text(bo, path, "Anna accepted at €20")
     assert "sent you an offer" not in bo.read(f"/messages/{chats(bo)['Mirror']}")
 
 
@@ -51,10 +51,10 @@ def test_a_request_for_a_reserved_item_cannot_be_rescheduled(both):
     lot = listed(anna, name="Sledge")
     bo.home.wait_for_offer(lot)
     first, second = (f"/trade/{bo.home.post('/v1/trades', {'lot': lot})['id']}" for _ in range(2))
-    shows(anna, first, "Accept Bo’s request?")
+    wait_for_text(anna, first, "Accept Bo’s request?")
     assert "Change pickup time" in bo.read(second)
     assert anna.post(f"{first}/yes", allow_second_reservation="1").status == 303
-    shows(bo, second, "has gone to somebody else")
+    wait_for_text(bo, second, "has gone to somebody else")
     assert "Change pickup time" not in bo.read(second)
     assert "Cancel request" in bo.read(second)
     assert "Change pickup time" in bo.read(first)
