@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 import trio
 from starlette.requests import Request
-from tests.node.networks import MemoryMaker
+from tests.node.networks import MemoryNetworkFactory
 from tests.node.street import street
 from tests.node.virtual_service import virtual_service
 
@@ -228,8 +228,8 @@ async def test_deprecated_participant_attributes_return_the_components_of_the_ru
 
 
 async def test_deprecated_participant_attributes_create_components_if_there_is_no_service() -> None:
-    async with street(MemoryMaker()) as lane:
-        (ann,) = await lane.settle("ann")
+    async with street(MemoryNetworkFactory()) as lane:
+        (ann,) = await lane.start_connected("ann")
         assert ann.participant.changing_hands is ann.participant.changing_hands
 
 

@@ -12,7 +12,7 @@ from typing import Any
 import click
 import pytest
 import trio
-from tests.node.networks import MemoryMaker
+from tests.node.networks import MemoryNetworkFactory
 from tests.node.street import street
 
 from passby.node.compat import call_adapters, signature_adapters
@@ -140,8 +140,8 @@ async def test_service_methods_accept_their_old_arguments(
 
 
 async def test_a_standalone_participant_creates_its_item_store_on_first_access() -> None:
-    async with street(MemoryMaker()) as lane:
-        (ann,) = await lane.settle("ann")
+    async with street(MemoryNetworkFactory()) as lane:
+        (ann,) = await lane.start_connected("ann")
         node = ann.participant
         assert node.things is node.things
         assert (list(node.things.every()), await node.makers.concerned.every()) == ([], [])

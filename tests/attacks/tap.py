@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from functools import wraps
 from typing import Any
 
-from tests.node.networks import Maker
+from tests.node.networks import NetworkFactory
 
 from passby.node.network.interface import Network, PeerId, Stream, StreamHandler
 
@@ -51,12 +51,12 @@ class Tap:
         return network
 
 
-class TappedMaker:
-    def __init__(self, maker: Maker, tap: Tap) -> None:
+class TappedNetworkFactory:
+    def __init__(self, maker: NetworkFactory, tap: Tap) -> None:
         self._maker, self._tap = maker, tap
 
     def node(self, name: str) -> Network:
         return self._tap.on(self._maker.node(name))
 
-    def again(self, address: str) -> Network:
-        return self._tap.on(self._maker.again(address))
+    def recreate(self, address: str) -> Network:
+        return self._tap.on(self._maker.recreate(address))

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 
 import pytest
 import trio
-from tests.ledger.people import Person, state
-from tests.node.networks import MemoryMaker, eventually
+from tests.ledger.people import Person, append_statement
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import HOME, Household, Street, street
 
 from passby.geo.cells import topic_cell
@@ -48,8 +48,8 @@ def statement_drafts(heal: ForkResolution) -> list[Draft]:
 
 @pytest.mark.slow
 async def test_nodes_on_both_branches_of_a_resolved_fork_converge_on_the_chosen_branch() -> None:
-    async with street(MemoryMaker()) as lane:
-        anna, bo = await lane.settle("anna", "bo")
+    async with street(MemoryNetworkFactory()) as lane:
+        anna, bo = await lane.start_connected("anna", "bo")
         cleo = await lane.open("cleo")
         await cleo.join(bo)
         first = await anna.list(name="Before the mishap")
@@ -152,14 +152,14 @@ async def test_a_fork_resolution_sent_with_a_conflicting_chain_head_applies_at_o
     for _ in range(2):
         kept.note()
         given_up.note(payload=b"\x81\xa1x\xc0")
-    state(laptop, anna.heal(kept.records[2]))
+    append_statement(laptop, anna.fork_resolution(kept.records[2]))
     fence = Person("dora").device("phone")
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         cleo = await lane.open("cleo")
         chains = cleo.participant.chains
         await chains.admit([*given_up.records, kept.records[2]], SignatureCheck.EACH)
         assert chains.reader.frozen() == {kept.public: 3}
-        network = lane.maker.node("bo, by hand")
+        network = lane.network_factory.node("bo, by hand")
         async with network.run(), trio.open_nursery() as serving:
             await network.connect(cleo.address)
             bo = ScriptedPeer(
@@ -182,7 +182,7 @@ async def test_a_fork_resolution_sent_with_a_conflicting_chain_head_applies_at_o
 
 async def forked(lane: Street, *names: str) -> tuple[Household, list[Household], bytes]:
     """Fork Anna's chain on all nodes. Return her node, the others and her own branch's head id."""
-    anna, *others = await lane.settle("anna", *names)
+    anna, *others = await lane.start_connected("anna", *names)
     first = await anna.list(name="Before the mishap")
     await eventually(lambda: all(other.has_lot(first) for other in others))
     twin = MemoryStore()
@@ -200,7 +200,7 @@ async def forked(lane: Street, *names: str) -> tuple[Household, list[Household],
 
 @pytest.mark.slow
 async def test_a_fork_resolution_spreads_although_the_forked_devices_chain_is_frozen() -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         anna, (bo, cleo), kept = await forked(lane, "bo", "cleo")
         await anna.network.disconnect(cleo.network.peer_id)
         with pytest.raises(RefusedError, match="can no longer add entries"):
@@ -220,7 +220,7 @@ async def test_a_fork_resolution_spreads_although_the_forked_devices_chain_is_fr
 
 
 async def test_a_fork_resolution_signed_by_another_users_root_key_leaves_the_chain_frozen() -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         anna, (bo, mallory), kept = await forked(lane, "bo", "mallory")
         forged = ForkResolution.issue(mallory.root, anna.author, 3, kept, anna.clock())
         with pytest.raises(RefusedError, match=r"isn't one of your (known )?devices"):
@@ -233,7 +233,7 @@ async def test_a_fork_resolution_signed_by_another_users_root_key_leaves_the_cha
 
 
 async def test_fork_resolutions_by_another_user_do_not_block_the_owners_resolution() -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         anna, (bo, mallory), kept = await forked(lane, "bo", "mallory")
         for seq in (2, 3):
             forged = ForkResolution.issue(mallory.root, anna.author, seq, kept, anna.clock())
@@ -253,10 +253,10 @@ async def test_a_node_shares_a_fork_resolution_only_once_it_stores_the_forked_ch
     anna = Person("anna")
     phone, laptop = anna.device("phone"), anna.device("laptop")
     phone.note()
-    heal = anna.heal(phone.records[1])
-    state(laptop, heal)
+    heal = anna.fork_resolution(phone.records[1])
+    append_statement(laptop, heal)
     for bulk in (False, True):
-        async with street(MemoryMaker()) as lane:
+        async with street(MemoryNetworkFactory()) as lane:
             bo = await lane.open("bo")
             chains, heals = bo.participant.chains, bo.participant.replication.heals
             for records in (laptop.records, phone.records):
@@ -277,7 +277,7 @@ async def test_a_node_shares_a_fork_resolution_only_once_it_stores_the_forked_ch
 
 
 async def test_a_fork_resolution_with_a_forged_signature_penalises_its_sender() -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         anna, (bo, mallory), kept = await forked(lane, "bo", "mallory")
         heal = ForkResolution.issue(anna.root, anna.author, 3, kept, anna.clock())
         forged = bytes([heal.raw[0] ^ 1]) + heal.raw[1:]
@@ -287,7 +287,7 @@ async def test_a_fork_resolution_with_a_forged_signature_penalises_its_sender() 
 
 
 async def test_a_fork_resolution_received_early_applies_once_the_fork_is_detected() -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         anna, (bo,), kept = await forked(lane, "bo")
         heal = ForkResolution.issue(anna.root, anna.author, 3, kept, anna.clock())
         waiting: dict[bytes, bytes] = {}
@@ -315,9 +315,9 @@ async def test_a_full_disk_does_not_crash_a_node_with_a_pending_revocation(
 ) -> None:
     anna = Person("anna")
     phone = anna.device("phone")
-    seal = anna.seal(phone.note())
-    async with street(MemoryMaker()) as lane:
-        bo, cleo = await lane.settle("bo", "cleo")
+    seal = anna.revocation(phone.note())
+    async with street(MemoryNetworkFactory()) as lane:
+        bo, cleo = await lane.start_connected("bo", "cleo")
         chains, replication = bo.participant.chains, bo.participant.replication
         await eventually(lambda: cleo.network.peer_id in replication._links)
         waiting = replication._links[cleo.network.peer_id].heals_waiting
@@ -339,7 +339,7 @@ async def test_a_full_disk_does_not_crash_a_node_with_a_pending_revocation(
 
 
 async def test_a_frozen_chain_that_was_truncated_is_refetched_only_up_to_its_fork() -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         anna, (bo, cleo), _ = await forked(lane, "bo", "cleo")
         await bo.network.disconnect(cleo.network.peer_id)
         await bo.network.disconnect(anna.network.peer_id)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 import pytest
-from tests.attacks.test_stolen_device import seal
-from tests.node.networks import MemoryMaker, eventually
+from tests.attacks.test_stolen_device import revoke_device
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.protocol.trade import TradeState
@@ -14,7 +14,7 @@ from passby.protocol.trade import TradeState
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -23,32 +23,32 @@ async def confirmed_trade(phone: Household, bo: Household) -> bytes:
     lot = await phone.list()
     await eventually(lambda: bo.has_lot(lot))
     trade = await bo.participant.trading.trade_service.propose(lot, 473)
-    await phone.sees(trade.id, TradeState.PROPOSED)
+    await phone.wait_for_trade(trade.id, TradeState.PROPOSED)
     await phone.participant.trading.trade_service.accept(trade.id)
-    await bo.sees(trade.id, TradeState.CONFIRMED)
+    await bo.wait_for_trade(trade.id, TradeState.CONFIRMED)
     return trade.id
 
 
 async def test_a_trade_stays_confirmed_for_the_buyer_after_the_seller_backdates_a_revocation(
     lane: Street,
 ) -> None:
-    phone, bo = await lane.settle("phone", "bo")
+    phone, bo = await lane.start_connected("phone", "bo")
     laptop = await lane.open("laptop", of=phone)
     await laptop.join(phone, bo)
     trade = await confirmed_trade(phone, bo)
-    await seal(phone, laptop, 2)
+    await revoke_device(phone, laptop, 2)
     await eventually(lambda: bo.participant.chains.is_closed(phone.author))
-    await bo.sees(trade, TradeState.CONFIRMED)
+    await bo.wait_for_trade(trade, TradeState.CONFIRMED)
 
 
 async def test_a_node_that_gets_a_backdated_revocation_first_still_stores_the_sellers_reservation(
     lane: Street,
 ) -> None:
-    phone, bo = await lane.settle("phone", "bo")
+    phone, bo = await lane.start_connected("phone", "bo")
     laptop = await lane.open("laptop", of=phone)
     await laptop.join(phone, bo)
     trade = await confirmed_trade(phone, bo)
-    await seal(phone, laptop, 2)
+    await revoke_device(phone, laptop, 2)
     reserve = next(
         record.entry
         for record in bo.participant.chains.reader.trade(trade)
@@ -68,7 +68,7 @@ async def test_a_node_that_gets_a_backdated_revocation_first_still_stores_the_se
 async def test_a_new_node_shows_no_offers_from_a_device_with_a_backdated_revocation(
     lane: Street,
 ) -> None:
-    phone, bo = await lane.settle("phone", "bo")
+    phone, bo = await lane.start_connected("phone", "bo")
     laptop = await lane.open("laptop", of=phone)
     await laptop.join(phone, bo)
     # The trade depends on earlier entries, so new nodes store this offer despite the revocation.
@@ -77,7 +77,7 @@ async def test_a_new_node_shows_no_offers_from_a_device_with_a_backdated_revocat
     later = await phone.list(name="Later")
     await eventually(lambda: bo.has_lot(earlier) and bo.has_lot(later))
     unaffected = await bo.list(name="Unaffected")
-    await seal(phone, laptop, 2)
+    await revoke_device(phone, laptop, 2)
     cleo = await lane.open("cleo")
     chains, market = cleo.participant.chains, cleo.participant.market
     await cleo.join(laptop, bo)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from tests.attacks.village import village
-from tests.node.networks import Libp2pMaker, MemoryMaker, eventually
+from tests.node.networks import Libp2pNetworkFactory, MemoryNetworkFactory, eventually
 from tests.node.street import BRAKE_FLUID, Household, Street, street
 
 from passby.node.daemon.main import _load_order_books
@@ -28,7 +28,9 @@ from passby.protocol.trade import TradeState
 @pytest.fixture(params=["memory", "libp2p"])
 async def lane(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[Street]:
     maker, folder = (
-        (MemoryMaker(), None) if request.param == "memory" else (Libp2pMaker(), tmp_path)
+        (MemoryNetworkFactory(), None)
+        if request.param == "memory"
+        else (Libp2pNetworkFactory(), tmp_path)
     )
     async with street(maker, folder) as here:
         yield here
@@ -45,7 +47,7 @@ def block(who: Household, whom: Household) -> Block:
 async def test_a_blocked_authors_listings_disappear_and_no_new_ones_are_stored(
     lane: Street,
 ) -> None:
-    ann, bea, cat = await lane.settle("ann", "bea", "cat")
+    ann, bea, cat = await lane.start_connected("ann", "bea", "cat")
     old = await bea.list()
     await eventually(lambda: ann.has_lot(old) and cat.has_lot(old))
     held = ann.participant.chains.head_seq(bea.author)
@@ -68,7 +70,7 @@ async def test_a_blocked_authors_listings_disappear_and_no_new_ones_are_stored(
 async def test_loading_an_order_book_snapshot_from_before_a_block_does_not_restore_blocked_listings(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, bea = await lane.settle("ann", "bea")
+    ann, bea = await lane.start_connected("ann", "bea")
     lot = await bea.list()
     await eventually(lambda: ann.has_lot(lot))
     home, market = Home(tmp_path), ann.participant.market
@@ -81,7 +83,7 @@ async def test_loading_an_order_book_snapshot_from_before_a_block_does_not_resto
 async def test_a_blocked_persons_new_device_is_blocked_from_its_first_entry(
     lane: Street,
 ) -> None:
-    ann, bea, cat = await lane.settle("ann", "bea", "cat")
+    ann, bea, cat = await lane.start_connected("ann", "bea", "cat")
     await eventually(lambda: ann.participant.chains.head_seq(bea.author) > 0)
     block(ann, bea)
     phone = await lane.open("bea's phone", of=bea)
@@ -95,7 +97,7 @@ async def test_a_blocked_persons_new_device_is_blocked_from_its_first_entry(
 
 
 async def test_a_blocked_peer_is_disconnected_and_cannot_be_dialled(lane: Street) -> None:
-    ann, bea = await lane.settle("ann", "bea")
+    ann, bea = await lane.start_connected("ann", "bea")
     await eventually(lambda: ann.participant.blocked_authors.author_at(bea.network.peer_id))
     block(ann, bea)
     await eventually(lambda: bea.network.peer_id not in ann.network.peers())
@@ -107,16 +109,16 @@ async def test_a_blocked_peer_is_disconnected_and_cannot_be_dialled(lane: Street
 async def test_a_seller_can_still_hand_over_a_confirmed_trade_after_blocking_the_buyer(
     lane: Street,
 ) -> None:
-    ann, bea = await lane.settle("ann", "bea")
+    ann, bea = await lane.start_connected("ann", "bea")
     lot = await ann.list()
     await eventually(lambda: bea.has_lot(lot))
     trade = (await bea.participant.trading.trade_service.propose(lot, BRAKE_FLUID["amount"])).id
     await eventually(lambda: ann.trade(trade) is not None)
     await ann.participant.trading.trade_service.accept(trade)
-    await ann.sees(trade, TradeState.CONFIRMED)
+    await ann.wait_for_trade(trade, TradeState.CONFIRMED)
     block(ann, bea)
     assert bea.network.peer_id in ann.network.peers()
-    await bea.sees(trade, TradeState.CONFIRMED)
+    await bea.wait_for_trade(trade, TradeState.CONFIRMED)
     await ann.participant.trading.trade_service.handover(trade, bea.code(trade), None)
     await eventually(
         lambda: any(leg.handover for leg in bea.participant.trading.trade_service.trade(trade).legs)
@@ -126,7 +128,7 @@ async def test_a_seller_can_still_hand_over_a_confirmed_trade_after_blocking_the
 async def test_a_peer_cannot_impersonate_an_author_by_relaying_its_identity_proof(
     lane: Street,
 ) -> None:
-    ann, bea, cat = await lane.settle("ann", "bea", "cat")
+    ann, bea, cat = await lane.start_connected("ann", "bea", "cat")
     cat.participant.peer_identities._key = None
     # Cat relays Bea's response as if it were her own response to Ann.
     said: list[bytes] = []
@@ -162,8 +164,8 @@ async def test_unblocking_an_author_with_a_long_chain_emits_an_event_for_each_of
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("passby.node.market.market.LOAD_SLICE", 1)
-    async with street(MemoryMaker()) as here:
-        ann, bea = await here.settle("ann", "bea")
+    async with street(MemoryNetworkFactory()) as here:
+        ann, bea = await here.start_connected("ann", "bea")
         market, announced = ann.participant.market, list[bytes]()
         offer, request = await bea.list(), await bea.list(side="request", amount=473)
         await eventually(lambda: offer in market.offers and request in market.requests)

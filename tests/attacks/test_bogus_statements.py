@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 from tests.ledger.authors import Author
-from tests.ledger.people import state
-from tests.node.features.audit.test_proof_bundle import bring
+from tests.ledger.people import append_statement
+from tests.node.features.audit.test_proof_bundle import store_records
 
 from passby.ledger.store_sqlite import SqliteStore
 from passby.protocol import root_statements
@@ -25,7 +25,9 @@ def test_looking_up_a_devices_owner_does_not_verify_stored_bogus_revocations_aga
     meddler.genesis()
     for number in range(BOGUS):
         root = SigningKey(bytes([number]) * 32)
-        state(meddler, Revocation.issue(root, private.public, 1, private.records[0].entry.id, 1))
+        append_statement(
+            meddler, Revocation.issue(root, private.public, 1, private.records[0].entry.id, 1)
+        )
     checked: list[bytes] = []
     verify = root_statements.verify
 
@@ -36,7 +38,7 @@ def test_looking_up_a_devices_owner_does_not_verify_stored_bogus_revocations_aga
     store = SqliteStore.open(tmp_path / "ledger.db")
     try:
         for author in (private, meddler):
-            bring(store, author.records)
+            store_records(store, author.records)
         assert len(store.statements(private.public)) == BOGUS
         monkeypatch.setattr(root_statements, "verify", count)
         for _ in range(5):

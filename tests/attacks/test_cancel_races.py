@@ -7,7 +7,7 @@ from contextlib import suppress
 
 import pytest
 import trio
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.node.trade.entry_drafts import CONFIRM_WITHIN_S
@@ -17,7 +17,7 @@ from passby.protocol.trade import OPEN_STATES, TradeState
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -25,11 +25,11 @@ async def lane() -> AsyncIterator[Street]:
 async def test_cancels_that_race_with_an_accept_leave_both_sides_in_agreement_with_no_faults(
     lane: Street, steps: int
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = (await ben.participant.trading.trade_service.propose(lot, 473)).id
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
 
     async def cancel(who: Household, after: int) -> None:
         for _ in range(after):

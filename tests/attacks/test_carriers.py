@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 from tests.node.delivery import HOUR_MS, Delivery
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Street, street
 
 from passby.ledger.entry_drafts import Draft
@@ -20,7 +20,7 @@ from passby.protocol.trade_model import custody_of
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -35,7 +35,7 @@ async def test_a_carrier_that_vanishes_with_the_goods_is_the_only_party_liable(
             household.participant.chains.clock_guard.accept()
         lane.pass_time(hours * HOUR_MS, ann, ben)
     for household in (ann, ben):
-        trade = await household.sees(delivery.id, TradeState.DISPUTED)
+        trade = await household.wait_for_trade(delivery.id, TradeState.DISPUTED)
         (held,) = custody_of(trade)
         assert trade.party(held.holder) == cyd.author
         assert held.by is not None
@@ -55,7 +55,7 @@ async def test_a_carrier_that_vanishes_with_the_goods_is_the_only_party_liable(
 async def test_goods_cannot_be_routed_through_a_seller_who_offers_no_transport(
     lane: Street,
 ) -> None:
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     goods, trap = await ann.list(), await cyd.list(name="A bucket", unit="H87", amount=1)
     await eventually(
         lambda: all(it.has_lot(lot) for it in (ann, ben, cyd) for lot in (goods, trap))
@@ -76,6 +76,6 @@ async def test_goods_cannot_be_routed_through_a_seller_who_offers_no_transport(
 
     (record,) = await ben.participant.chains.say(hostile)
     for household in (ann, cyd):
-        await household.sees(record.entry.id, TradeState.PROPOSED)
+        await household.wait_for_trade(record.entry.id, TradeState.PROPOSED)
         with pytest.raises(RefusedError, match="isn't an offer of transport"):
             await household.participant.trading.trade_service.accept(record.entry.id)

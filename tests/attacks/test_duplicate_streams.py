@@ -6,7 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import trio
-from tests.node.networks import Libp2pMaker, MemoryMaker, eventually
+from tests.node.networks import Libp2pNetworkFactory, MemoryNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.node.lab.simulate.memory_stream import NetworkFaults
@@ -17,10 +17,10 @@ STREAMS = 16
 
 
 async def test_streams_opened_all_at_once_leave_one_sync_session(tmp_path: Path) -> None:
-    async with street(Libp2pMaker(), tmp_path) as here:
+    async with street(Libp2pNetworkFactory(), tmp_path) as here:
         ann = await here.open("ann")
         # The peer with the lower id opens sync streams.
-        tried = (here.maker.node(f"stranger {number}") for number in range(64))
+        tried = (here.network_factory.node(f"stranger {number}") for number in range(64))
         stranger = next(node for node in tried if node.peer_id < ann.network.peer_id)
         ended = 0
 
@@ -43,10 +43,10 @@ async def test_streams_opened_all_at_once_leave_one_sync_session(tmp_path: Path)
 
 
 async def test_a_second_stream_from_a_peer_does_not_interrupt_sync() -> None:
-    maker = MemoryMaker()
+    maker = MemoryNetworkFactory()
     maker.world.air.weather = NetworkFaults(delay_s=(0.0005, 0.002), loss=1)
     async with street(maker) as here:
-        ann, ben = await here.settle("ann", "ben")
+        ann, ben = await here.start_connected("ann", "ben")
         first = await ann.list()
         await eventually(lambda: ben.has_lot(first))
         opener, other = sorted((ann, ben), key=lambda each: each.network.peer_id)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import AsyncExitStack
 
 import pytest
-from tests.node.network.test_peer_selection import Node, make, up
+from tests.node.network.test_peer_selection import Node, make_node, running
 from tests.node.networks import eventually
 
 from passby.node.network import limits
@@ -33,10 +33,10 @@ async def test_attackers_in_one_subnet_cannot_keep_a_node_from_honest_peers(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("passby.node.network.peer_selection.NEIGHBOURS_WANTED", LIARS)
-    victim = make("victim")
-    gang = [make(f"liar {n}", "127.0.66.1") for n in range(LIARS)]
-    honest = [make(f"honest {n}", f"127.0.{n + 1}.1") for n in range(2)]
-    async with up(victim, *gang, *honest):
+    victim = make_node("victim")
+    gang = [make_node(f"liar {n}", "127.0.66.1") for n in range(LIARS)]
+    honest = [make_node(f"honest {n}", f"127.0.{n + 1}.1") for n in range(2)]
+    async with running(victim, *gang, *honest):
         told = [node.address for node in gang]
         for liar in gang:
             advertise_accomplices(liar, told)
@@ -54,12 +54,12 @@ async def test_a_node_restarted_among_attackers_reconnects_to_its_saved_honest_p
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("passby.node.network.peer_selection.ANCHOR_AFTER_S", 0)
-    victim = make("victim")
-    gang = [make(f"liar {n}", "127.0.66.1") for n in range(LIARS)]
-    honest = [make(f"honest {n}", f"127.0.{n + 1}.1") for n in range(limits.ANCHORS)]
+    victim = make_node("victim")
+    gang = [make_node(f"liar {n}", "127.0.66.1") for n in range(LIARS)]
+    honest = [make_node(f"honest {n}", f"127.0.{n + 1}.1") for n in range(limits.ANCHORS)]
     async with AsyncExitStack() as stack:
-        await stack.enter_async_context(up(*gang, *honest))
-        async with up(victim):
+        await stack.enter_async_context(running(*gang, *honest))
+        async with running(victim):
             for node in honest:
                 await victim.network.connect(node.address, keep=False)
             await victim.seeking.look()
@@ -71,9 +71,9 @@ async def test_a_node_restarted_among_attackers_reconnects_to_its_saved_honest_p
         # attackers came later and from one subnet.
         anchors = victim.known.anchors
         assert {one.peer for one in anchors} == {node.peer_id for node in honest}
-        again = make("victim")
+        again = make_node("victim")
         again.known.set_anchors(anchors)
-        async with up(again):
+        async with running(again):
             for liar in gang:
                 await liar.network.connect(again.address, keep=False)
             for anchor in again.known.anchors:

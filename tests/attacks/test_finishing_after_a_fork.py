@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 import trio
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, street
 
 from passby.ledger.ingest import SignatureCheck
@@ -53,15 +53,15 @@ def after_fork(house: Household, trade: bytes) -> list[str]:
 @asynccontextmanager
 async def agreed() -> AsyncIterator[tuple[Household, Household, Household, bytes]]:
     """Yield a confirmed trade of Anna (seller) and Bo (buyer), with Cleo as a bystander."""
-    async with street(MemoryMaker()) as lane:
-        anna, bo, cleo = await lane.settle("anna", "bo", "cleo")
+    async with street(MemoryNetworkFactory()) as lane:
+        anna, bo, cleo = await lane.start_connected("anna", "bo", "cleo")
         lot = await anna.list()
         await eventually(lambda: bo.has_lot(lot) and cleo.has_lot(lot))
         trade = (await bo.participant.trading.trade_service.propose(lot, 473)).id
-        await anna.sees(trade, TradeState.PROPOSED)
+        await anna.wait_for_trade(trade, TradeState.PROPOSED)
         await anna.participant.trading.trade_service.accept(trade)
         for house in (anna, bo):
-            await house.sees(trade, TradeState.CONFIRMED)
+            await house.wait_for_trade(trade, TradeState.CONFIRMED)
         yield anna, bo, cleo, trade
 
 
@@ -90,13 +90,13 @@ async def test_a_trade_confirmed_before_the_fork_is_finished_and_its_later_steps
         with pytest.raises(RefusedError, match="can no longer add entries"):
             await false.list(name="More of it")
         await anna.participant.trading.trade_service.handover(trade, bo.code(trade), None)
-        await bo.sees(trade, TradeState.IN_CUSTODY)
+        await bo.wait_for_trade(trade, TradeState.IN_CUSTODY)
         await bo.participant.trading.trade_service.receive(trade, None)
         for house in (anna, bo):
-            await house.sees(trade, TradeState.DELIVERED)
+            await house.wait_for_trade(trade, TradeState.DELIVERED)
         await anna.participant.trading.trade_service.paid(trade, None)
         for house in (anna, bo):
-            seen = await house.sees(trade, TradeState.SETTLED)
+            seen = await house.wait_for_trade(trade, TradeState.SETTLED)
             assert not seen.faults
             assert set(after_fork(house, trade)) >= (
                 {"handover"} if liar == "lister" else {"receipt"}
@@ -118,12 +118,12 @@ async def test_a_private_purchase_is_finished_after_the_buyers_device_forks() ->
                     break
         assert (event["trade"], event["author"]) == (trade.hex(), bo.author.hex())
         await anna.participant.trading.trade_service.handover(trade, bo.code(trade), None)
-        await bo.sees(trade, TradeState.IN_CUSTODY)
+        await bo.wait_for_trade(trade, TradeState.IN_CUSTODY)
         await bo.participant.trading.trade_service.receive(trade, None)
-        await anna.sees(trade, TradeState.DELIVERED)
+        await anna.wait_for_trade(trade, TradeState.DELIVERED)
         await anna.participant.trading.trade_service.paid(trade, None)
         for house in (anna, bo):
-            assert not (await house.sees(trade, TradeState.SETTLED)).faults
+            assert not (await house.wait_for_trade(trade, TradeState.SETTLED)).faults
 
 
 async def test_a_seller_whose_chain_forked_can_still_release_the_stock_of_an_expired_trade() -> (
@@ -134,8 +134,8 @@ async def test_a_seller_whose_chain_forked_can_still_release_the_stock_of_an_exp
         anna.street.pass_time(15 * 24 * 3600 * 1000)
         for house in (anna, bo):
             house.participant.chains.clock_guard.accept()
-            house.look_at_the_clock()
-        await bo.sees(trade, TradeState.NO_SHOW)
+            house.check_deadlines()
+        await bo.wait_for_trade(trade, TradeState.NO_SHOW)
         lot = bo.participant.trading.trade_service.trade(trade).legs[0].lot
 
         def free() -> bool:
@@ -148,19 +148,19 @@ async def test_a_seller_whose_chain_forked_can_still_release_the_stock_of_an_exp
 
 
 async def test_no_new_trade_is_accepted_with_an_author_who_forked() -> None:
-    async with street(MemoryMaker()) as lane:
-        anna, bo, cleo = await lane.settle("anna", "bo", "cleo")
+    async with street(MemoryNetworkFactory()) as lane:
+        anna, bo, cleo = await lane.start_connected("anna", "bo", "cleo")
         lot = await anna.list()
         await eventually(lambda: bo.has_lot(lot) and cleo.has_lot(lot))
         trade = (await bo.participant.trading.trade_service.propose(lot, 473)).id
-        await anna.sees(trade, TradeState.PROPOSED)
+        await anna.wait_for_trade(trade, TradeState.PROPOSED)
         await write_second_entry(bo, anna, cleo)
         await expose_fork(bo, anna, bo, cleo)
         with pytest.raises(RefusedError, match="signed conflicting records"):
             await anna.participant.trading.trade_service.accept(trade)
         # A cancel is accepted from any party that already has an entry in the trade.
         await anna.participant.trading.trade_service.cancel(trade)
-        await bo.sees(trade, TradeState.DECLINED)
+        await bo.wait_for_trade(trade, TradeState.DECLINED)
 
 
 async def test_after_a_fork_only_entries_that_end_open_trades_are_accepted() -> None:

@@ -147,7 +147,7 @@ def test_a_proof_whose_run_of_linked_entries_has_a_gap_or_is_too_long_is_refused
         long.note(None)
     run = [record.entry for record in long.records[1:]]
     assert len(run) == RUN_MAX + 1
-    branch = long.fork(2).say(201).entry
+    branch = long.fork(2).append_entry(201).entry
     verify_proof(fork(stripped(run[:RUN_MAX]), (branch,)))
     assert_refused(fork(stripped(run), (branch,)))
 
@@ -203,7 +203,7 @@ def test_a_fork_proof_with_unsigned_context_entries_or_a_missing_branch_is_refus
     entry = chain()[3]
     bare = parse_entry(NO_SIGNATURE + entry.raw[SIGNATURE_BYTES:])
     other = anna().fork(4)
-    other.say(200)
+    other.append_entry(200)
     branch = (other.records[3].entry,)
     with pytest.raises(RemoteError):
         verify_proof(Proof(ProofKind.FORK, FORK_RULE, (branch, (entry,)), (bare,)))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from tests.ledger.people import Person
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, street
 
 from passby.ledger.ingest import SignatureCheck
@@ -40,7 +40,7 @@ async def store_records(household: Household, records: list[Record]) -> None:
 
 async def test_corrupt_signatures_are_detected_and_refetched_from_a_peer_with_valid_ones() -> None:
     records = chain(9)
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ben, mallory, cleo = [await here.open(name) for name in ("ben", "mallory", "cleo")]
         await store_records(ben, records)
         await store_records(mallory, garbled(records))
@@ -62,8 +62,8 @@ async def test_corrupt_signatures_are_detected_and_refetched_from_a_peer_with_va
 
 async def test_a_corrupt_signature_is_not_repaired_with_the_signature_of_another_entry() -> None:
     records = chain(3)
-    async with street(MemoryMaker()) as here:
-        ben, cleo = await here.settle("ben", "cleo")
+    async with street(MemoryNetworkFactory()) as here:
+        ben, cleo = await here.start_connected("ben", "cleo")
         refill = ben.participant.replication._refill
         told: list[bytes] = []
         copies = refill.copies

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.network.connection_gate import SCORE_CUT
@@ -20,7 +20,7 @@ MALLORY = SigningKey(b"mallory" + bytes(25)).public
 
 @pytest.fixture
 async def here() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as made:
+    async with street(MemoryNetworkFactory()) as made:
         yield made
 
 

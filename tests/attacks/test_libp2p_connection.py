@@ -14,7 +14,7 @@ from libp2p.io.exceptions import IOException
 from libp2p.network.exceptions import SwarmException
 from libp2p.peer.id import ID
 from tests.attacks.village import TOPIC, Village, new_network, varint, village
-from tests.node.networks import Ear, eventually
+from tests.node.networks import RecordingValidator, eventually
 
 from passby.node.net_libp2p import limits
 from passby.node.net_libp2p.addresses import peer_address
@@ -72,7 +72,7 @@ async def test_a_garbage_noise_handshake_closes_only_its_own_connection() -> Non
                 await stream.send_all(dice.randbytes(4096))
                 await stream.send_eof()
                 await until_closed(stream)
-            await here.lives_on()
+            await here.assert_healthy()
 
 
 async def test_dialling_an_address_with_the_wrong_peer_id_is_detected() -> None:
@@ -140,7 +140,7 @@ async def test_a_banned_peer_that_keeps_dialling_gets_only_occasional_handshakes
                 await here.attacker._dial(address)
         assert 1 <= shaken <= 2
         # Existing peers stay connected, and other addresses are still accepted.
-        await here.lives_on()
+        await here.assert_healthy()
         elsewhere = await trio.open_tcp_stream("127.0.0.1", here.port, local_address="127.0.0.9")
         async with elsewhere:
             await elsewhere.send_all(line("/multistream/1.0.0") + line("/noise"))
@@ -203,7 +203,7 @@ async def test_garbage_protocol_negotiation_closes_only_its_own_stream() -> None
             stream = await raw_stream(here)
             await stream.write(dice.randbytes(500))
             await stream.close()
-        await here.lives_on()
+        await here.assert_healthy()
         assert here.attacker.peer_id in here.victim.peers()
 
 
@@ -284,7 +284,7 @@ async def test_a_port_in_use_is_named_in_the_error() -> None:
 
 async def test_a_muted_peers_gossip_is_dropped_and_a_further_penalty_disconnects_it() -> None:
     victim, attacker = new_network("victim"), new_network("attacker")
-    ear = Ear()
+    ear = RecordingValidator()
     victim.on_gossip(ear)
     async with victim.run(), attacker.run():
         for network in (victim, attacker):

@@ -50,7 +50,7 @@ async def test_a_malformed_rpc_penalises_only_its_sender() -> None:
     async with village() as here:
         await here.send_rpc(b"\xff" * 64)
         await eventually(lambda: here.score(here.attacker.peer_id) < 0)
-        await here.lives_on()
+        await here.assert_healthy()
 
 
 async def test_random_bytes_on_the_gossip_stream_do_not_crash_the_node() -> None:
@@ -59,7 +59,7 @@ async def test_random_bytes_on_the_gossip_stream_do_not_crash_the_node() -> None
         # Send few enough that the attacker is not disconnected before the end.
         for _ in range(4):
             await here.send_rpc(dice.randbytes(dice.randrange(1, 2000)))
-            await here.lives_on()
+            await here.assert_healthy()
 
 
 async def test_an_invalid_key_is_penalised_and_does_not_crash_the_node() -> None:
@@ -121,7 +121,7 @@ async def test_an_rpc_with_hundreds_of_messages_is_penalised_as_a_flood() -> Non
         await eventually(lambda: here.score(here.attacker.peer_id) < 0)
         # None of the messages was validated: a single invalid one would have cost more.
         assert here.score(here.attacker.peer_id) >= -SCORE_FLOOD
-        await here.lives_on()
+        await here.assert_healthy()
 
 
 async def test_many_senders_cannot_make_a_node_flood_its_peers() -> None:
@@ -156,7 +156,7 @@ async def test_many_senders_cannot_make_a_node_flood_its_peers() -> None:
 async def test_a_corrupt_signed_peer_record_does_not_crash_the_node() -> None:
     async with village() as here:
         await here.send_rpc(rpc_pb2.RPC(senderRecord=b"\x0a\xff garbage").SerializeToString())
-        await here.lives_on()
+        await here.assert_healthy()
 
 
 async def test_gossiping_while_one_peer_shuts_down_keeps_the_other_peer_connected() -> None:

@@ -10,11 +10,11 @@ from tests.attacks.test_sybils import Author
 from tests.node.pictures.test_held_photos import jpeg, photo_bytes, publish_photo, with_photos
 from tests.node.strangers import (
     HOUR_MS,
-    accepted,
-    received,
-    story,
-    visit,
-    write,
+    accepted_trade,
+    online_session,
+    received_texts,
+    send_message,
+    simulated_test,
 )
 
 from passby.geo.cells import topic_cell
@@ -61,7 +61,9 @@ async def flood(world, number, victim):
     author.genesis()
     facts = (topic_cell(HOME), hub.clock() + 240 * HOUR_MS)
     stock = (2, 0, 0, 1, 1, 0)
-    author.say(EntryType.OFFER, encode_payload(offer), stock=stock, facts=facts, at_ms=hub.clock())
+    author.append_entry(
+        EntryType.OFFER, encode_payload(offer), stock=stock, facts=facts, at_ms=hub.clock()
+    )
 
     async def serve_photo(stream):
         is_small = parse_picture_asked(await read_framed(stream, 64)).size is PictureSize.SMALL
@@ -86,22 +88,22 @@ async def flood(world, number, victim):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("setup", [Setup.COMMUNITY])
-@story
+@simulated_test
 async def test_storage_stays_bounded_and_mail_for_an_open_trade_arrives(world, ann, ben, setup):
     with_photos(world)
     await trio.sleep(24 * 3600)
-    trade = await accepted(ann, ben)
+    trade = await accepted_trade(ann, ben)
     for number in range(1, 1001):
         await flood(world, number, ben.key.public)
-    async with visit(ann) as node:
-        write(ann, ben, trade, "Ring twice.")
+    async with online_session(ann) as node:
+        send_message(ann, ben, trade, "Ring twice.")
         _, photo = await publish_photo(node)
     photos_max = HELD_BYTES_MAX if setup is Setup.COMMUNITY else NEIGHBOUR_BYTES_MAX
     assert 0.9 * photos_max < photo_bytes(world) <= photos_max
     assert len(world.hub.node.mailbox_server.room.all()) == MAIL_CROWD_ALL_MAX + 2
     assert mail_bytes(world.folder / "Hub/mail") <= MAIL_FOOTPRINT_MAX
-    async with visit(ben) as node:
-        assert received(ben, trade) == [ann.address, "Ring twice."]
+    async with online_session(ben) as node:
+        assert received_texts(ben, trade) == [ann.address, "Ring twice."]
         assert await node.pictures.get(photo, PictureSize.SMALL)
 
 

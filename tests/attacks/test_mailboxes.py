@@ -11,7 +11,12 @@ from pathlib import Path
 
 import pytest
 import trio
-from tests.node.networks import Libp2pMaker, Maker, MemoryMaker, eventually
+from tests.node.networks import (
+    Libp2pNetworkFactory,
+    MemoryNetworkFactory,
+    NetworkFactory,
+    eventually,
+)
 from tests.node.street import Household, Street, street
 
 from passby.ledger.entry_drafts import Draft
@@ -61,19 +66,22 @@ from passby.protocol.mailbox_requests import (
 )
 from passby.protocol.payloads import Posted, encode_payload
 
-MAKERS: list[type[MemoryMaker] | type[Libp2pMaker]] = [MemoryMaker, Libp2pMaker]
+MAKERS: list[type[MemoryNetworkFactory] | type[Libp2pNetworkFactory]] = [
+    MemoryNetworkFactory,
+    Libp2pNetworkFactory,
+]
 SETTLED = bytes([MailStatus.TAKEN]) + bytes(16)
 
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
 async def mailbox_nodes(here: Street) -> tuple[Household, Household, Household]:
     """Set up Ann (offline), Hal (her mailbox) and Mallory (a stranger)."""
-    ann, hal = await here.settle("ann", "hal")
+    ann, hal = await here.start_connected("ann", "hal")
     hal.participant.mailbox_server.serve(MailboxUsers("named", (ann.author.hex(),)))
     await ann.participant.mailbox_client.use(hal.network.peer_id)
     await ann.stop()
@@ -106,7 +114,7 @@ async def fetch_mail(who: Household, hal: Household, owner: bytes, signature: by
 
 
 @pytest.mark.parametrize("maker", MAKERS)
-async def test_nobody_can_fetch_another_users_mail(maker: type[Maker]) -> None:
+async def test_nobody_can_fetch_another_users_mail(maker: type[NetworkFactory]) -> None:
     async with street(maker()) as here:
         ann, hal, mallory = await mailbox_nodes(here)
         assert (
@@ -213,7 +221,7 @@ async def test_delivered_mail_is_not_delivered_again_when_replayed(
 
 
 async def test_a_mailbox_cannot_claim_that_mail_was_read(lane: Street) -> None:
-    ann, ben, eve = await lane.settle("ann", "ben", "eve")
+    ann, ben, eve = await lane.start_connected("ann", "ben", "eve")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
 
@@ -263,7 +271,7 @@ async def test_a_mailbox_address_must_match_its_peer_id_and_is_not_redialled_rig
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A recipient must not be able to make a sender dial arbitrary addresses repeatedly."""
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     victim = "/memory/victim/p2p/victim"
@@ -299,7 +307,7 @@ async def test_an_author_can_switch_to_another_mailbox_only_a_limited_number_of_
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("passby.node.features.mailbox._session.MAIL_MOVES_MAX", 3)
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     using = ann.participant.mailbox_client
     for number in range(3):
         await announce(ann.participant.chains, encode_payload(Posted(f"peer {number}", ())))

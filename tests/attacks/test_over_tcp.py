@@ -42,7 +42,7 @@ def message(data: bytes, seqno: int, **fields: object) -> rpc_pb2.Message:
     return rpc_pb2.Message(**(whole | fields))
 
 
-PATIENCE_S = 120
+TIMEOUT_S = 120
 """A generous timeout for a busy machine. No test here measures time."""
 
 
@@ -56,7 +56,7 @@ async def flood(network: Libp2pNetwork, both: Pair, rpcs: list[bytes], times: in
 
 
 async def until_cut_off(network: Libp2pNetwork, both: Pair, rpcs: list[bytes]) -> None:
-    with trio.fail_after(PATIENCE_S):
+    with trio.fail_after(TIMEOUT_S):
         while both.peer_id in network.peers():
             await flood(network, both, rpcs, 1)
             await trio.sleep(0.01)
@@ -85,7 +85,7 @@ async def test_the_node_withstands_plaintext_dials(both: Pair) -> None:
                 lines = b"\x13/multistream/1.0.0\n\x11/plaintext/2.0.0\n"
                 await stream.send_all(lines)
                 got = b""
-                with trio.fail_after(PATIENCE_S):
+                with trio.fail_after(TIMEOUT_S):
                     while b"na\n" not in got and (piece := await stream.receive_some()):
                         got += piece
                 assert b"na\n" in got

@@ -7,10 +7,10 @@ from contextlib import closing, suppress
 
 import pytest
 import trio
+from tests.attacks.attack_network import HELLO, LISTED, Mallory
 from tests.attacks.forgeries import FORGERIES, genesis, offer
-from tests.attacks.lane import HELLO, LISTED, Mallory
 from tests.attacks.process import TOPIC, Pair, attacker, pair
-from tests.attacks.test_over_tcp import PATIENCE_S
+from tests.attacks.test_over_tcp import TIMEOUT_S
 from tests.attacks.test_proof_frames import HELLO as HELLO_WITH_PROOFS
 from tests.attacks.test_proof_frames import carl, fork
 from tests.attacks.test_sybils import sybil
@@ -56,7 +56,7 @@ def both(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
 
 async def until_cut_off(network: Libp2pNetwork, both: Pair, attack: Attack) -> None:
     """Repeat the attack in new sessions until the victim disconnects the attacker."""
-    with trio.fail_after(PATIENCE_S):
+    with trio.fail_after(TIMEOUT_S):
         while network.peer_id in await trio.to_thread.run_sync(both.peers):
             mallory = Mallory(network, both.peer_id)
             with trio.move_on_after(20), suppress(RemoteError):
@@ -68,7 +68,7 @@ async def until_cut_off(network: Libp2pNetwork, both: Pair, attack: Attack) -> N
 async def until_publishing_ends(
     network: Libp2pNetwork, both: Pair, data: Callable[[], bytes]
 ) -> None:
-    with trio.fail_after(PATIENCE_S):
+    with trio.fail_after(TIMEOUT_S):
         while network.peer_id in await trio.to_thread.run_sync(both.peers):
             for _ in range(50):
                 # Bypass our own network's limits, as an attacker would.
@@ -100,17 +100,17 @@ async def test_attack_15_the_node_withstands_the_chains_of_500_sybil_authors(bot
     )
     async with attacker(both, "sybils") as network, both.withstands():
         mallory = Mallory(network, both.peer_id)
-        await mallory.say(HELLO + encode_message(Heads(heads)) + LISTED)
+        await mallory.send(HELLO + encode_message(Heads(heads)) + LISTED)
         asked = 0
-        with trio.move_on_after(PATIENCE_S):
+        with trio.move_on_after(TIMEOUT_S):
             while asked < len(heads):
-                wants = await mallory.hear(FrameKind.WANT)
+                wants = await mallory.receive(FrameKind.WANT)
                 assert isinstance(wants, Wants)
                 for want in wants.wants:
                     if (records := chains.get(want.author)) is not None and want.from_seq:
                         asked += 1
                         told = records[want.from_seq - 1 : want.to_seq]
-                        await mallory.say(
+                        await mallory.send(
                             frame(FrameKind.ENTRIES, b"".join(map(encode_record, told)))
                         )
         assert asked == len(heads)
@@ -123,9 +123,9 @@ async def test_attack_17_a_peer_that_floods_proofs_about_unknown_authors_is_disc
     proof = b"".join(proof_frames(fork((one.records[2].entry,), (other.records[2].entry,))))
 
     async def prove(mallory: Mallory) -> None:
-        await mallory.say(HELLO_WITH_PROOFS + LISTED)
+        await mallory.send(HELLO_WITH_PROOFS + LISTED)
         for _ in range(PROOFS_PER_SESSION_MAX // 64 + 1):
-            if not await mallory.say(proof * 64):
+            if not await mallory.send(proof * 64):
                 break
 
     async with attacker(both, "proofs") as network, both.withstands():
@@ -137,7 +137,7 @@ async def test_attack_17_a_peer_that_floods_proofs_about_unknown_authors_is_disc
 
 async def test_attack_18_a_peer_that_floods_tiny_sync_frames_is_disconnected(both: Pair) -> None:
     async def flood(mallory: Mallory) -> None:
-        await mallory.say(HELLO + frame(99, b"") * (SMALL_FRAMES_MAX + UNKNOWN_FRAMES_MAX + 2))
+        await mallory.send(HELLO + frame(99, b"") * (SMALL_FRAMES_MAX + UNKNOWN_FRAMES_MAX + 2))
 
     async with attacker(both, "tiny") as network, both.withstands():
         await until_cut_off(network, both, flood)
@@ -147,8 +147,8 @@ async def test_attack_18_a_peer_that_sends_an_endless_sync_stream_is_disconnecte
     both: Pair,
 ) -> None:
     async def send_endlessly(mallory: Mallory) -> None:
-        await mallory.say(HELLO + LISTED + encode_uvarint(FRAME_MAX - 1) + bytes([99]))
-        while await mallory.say(bytes(65_000)):
+        await mallory.send(HELLO + LISTED + encode_uvarint(FRAME_MAX - 1) + bytes([99]))
+        while await mallory.send(bytes(65_000)):
             pass
 
     async with attacker(both, "endless") as network, both.withstands():
@@ -164,7 +164,7 @@ async def test_attack_18_the_node_withstands_a_peer_that_requests_entries_but_ne
         for _ in range(20):
             # Each session replaces the previous one, and reads nothing.
             mallory = Mallory(network, both.peer_id)
-            await mallory.say(HELLO + LISTED + want)
+            await mallory.send(HELLO + LISTED + want)
 
 
 async def test_attack_22_a_peer_that_serves_a_corrupt_chain_in_bulk_is_disconnected(
@@ -181,8 +181,8 @@ async def test_attack_22_a_peer_that_serves_a_corrupt_chain_in_bulk_is_disconnec
         await mallory.names(author.public, 10**6)
         if mallory.stream is None:
             return
-        await mallory.hear(FrameKind.WANT)
-        await mallory.say(frame(FrameKind.ENTRIES, bytes(raw)))
+        await mallory.receive(FrameKind.WANT)
+        await mallory.send(frame(FrameKind.ENTRIES, bytes(raw)))
 
     async with attacker(both, "bulk") as network, both.withstands():
         await until_cut_off(network, both, send_chain)
@@ -201,8 +201,8 @@ async def test_attack_31_a_peer_that_sends_a_chain_beyond_its_storage_quota_is_d
         await mallory.names(author.public, len(author.records), author.records[-1].entry.id[:8])
         if mallory.stream is None:
             return
-        await mallory.hear(FrameKind.WANT)
-        await mallory.say(every)
+        await mallory.receive(FrameKind.WANT)
+        await mallory.send(every)
 
     async with attacker(both, "storage") as network, both.withstands():
         await until_cut_off(network, both, send_chain)

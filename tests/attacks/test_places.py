@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 import pytest
-from tests.attacks.tap import Tap, TappedMaker
+from tests.attacks.tap import Tap, TappedNetworkFactory
 from tests.node.delivery import Delivery
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.ledger.entry_drafts import Draft
@@ -32,7 +32,7 @@ def tap() -> Tap:
 
 @pytest.fixture
 async def lane(tap: Tap) -> AsyncIterator[Street]:
-    async with street(TappedMaker(MemoryMaker(), tap)) as here:
+    async with street(TappedNetworkFactory(MemoryNetworkFactory(), tap)) as here:
         yield here
 
 
@@ -65,11 +65,11 @@ async def test_delivery_addresses_go_only_to_the_carrier_and_only_after_confirma
     for who in (ann, ben, cyd):
         await eve.join(who)
     await ann.participant.trading.trade_service.accept(delivery.id)
-    await ben.sees(delivery.id, TradeState.PROPOSED)
+    await ben.wait_for_trade(delivery.id, TradeState.PROPOSED)
     assert not any(map(address_recipients, delivery.all))
     await cyd.participant.trading.trade_service.accept(delivery.id)
-    await delivery.all_see(TradeState.CONFIRMED)
-    await eve.sees(delivery.id, TradeState.CONFIRMED)
+    await delivery.wait_for_state(TradeState.CONFIRMED)
+    await eve.wait_for_trade(delivery.id, TradeState.CONFIRMED)
     await eventually(lambda: received_addresses(cyd) == {PLACES["ann"], PLACES["ben"]})
     assert (address_recipients(ann), address_recipients(ben), address_recipients(cyd)) == (
         {cyd.author},
@@ -86,13 +86,13 @@ async def test_delivery_addresses_go_only_to_the_carrier_and_only_after_confirma
 async def test_a_buyer_cannot_obtain_the_sellers_address_without_the_sellers_acceptance(
     lane: Street,
 ) -> None:
-    ann, eve = await lane.settle("ann", "eve")
+    ann, eve = await lane.start_connected("ann", "eve")
     await with_places(ann)
     await ann.join(eve)
     lot = await ann.list()
     await eventually(lambda: eve.has_lot(lot))
     trade = await eve.participant.trading.trade_service.propose(lot, 473)
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     until_ms = lane.clock() + 600_000
     (confirm,) = await eve.participant.say(
         [Draft(EntryType.CONFIRM, (trade.id, lot), facts=(until_ms, bytes(32)))]
@@ -106,24 +106,24 @@ async def test_a_buyer_cannot_obtain_the_sellers_address_without_the_sellers_acc
     head = eve.participant.chains.head_seq(eve.author)
     await eventually(lambda: ann.participant.chains.head_seq(eve.author) == head)
     ann.participant.trading.trade_service.look()
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     assert address_recipients(ann) == set()
 
 
 @pytest.mark.slow
 async def test_a_queued_address_is_withdrawn_when_the_trade_ends(lane: Street) -> None:
     """A buyer must not get the seller's address by going offline until the trade expires."""
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await with_places(ann)
     await ann.join(ben)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, 473)
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     # Ben syncs the trade's entries, but accepts no messages.
     ben.network.handle(TALK_PROTOCOL, _later)
     await ann.participant.trading.trade_service.accept(trade.id)
-    await ann.sees(trade.id, TradeState.CONFIRMED)
+    await ann.wait_for_trade(trade.id, TradeState.CONFIRMED)
     await eventually(lambda: address_recipients(ann) == {ben.author})
     for who in (ann, ben):
         who.participant.chains.clock_guard.accept()

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
-from tests.attacks.lane import LISTED, Lane, lane
+from tests.attacks.attack_network import LISTED, AttackNetwork, attack_network
 from tests.attacks.test_spreading_proofs import oversold
 from tests.ledger.authors import Author
 from tests.node.networks import eventually
@@ -48,7 +48,7 @@ def carl() -> tuple[Author, Author]:
     one.note()
     one.note()
     other = one.fork(3)
-    other.say(201)
+    other.append_entry(201)
     return one, other
 
 
@@ -65,7 +65,7 @@ def unsigned(entry: Entry) -> Entry:
     return Entry(b"\x07" * SIGNATURE_BYTES + entry.raw[SIGNATURE_BYTES:], entry.id, entry.body)
 
 
-async def store_and_sync(here: Lane, records: list[Record]) -> None:
+async def store_and_sync(here: AttackNetwork, records: list[Record]) -> None:
     """Store a chain on the victim's node, and wait until it has synced to the honest peer."""
     author, seq = records[-1].entry.author, records[-1].entry.seq
     here.ben.participant.following.add(author, machine_clock())
@@ -98,9 +98,9 @@ async def test_a_forged_proof_is_rejected_and_its_sender_penalised(
 ) -> None:
     del name
     one, _ = carl()
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         await store_and_sync(here, one.records)
-        await here.mallory.say(session_with_proof(proof))
+        await here.mallory.send(session_with_proof(proof))
         await here.is_penalised()
         await here.mallory.is_cut_off()
         for house in (here.ann, here.ben):
@@ -111,14 +111,14 @@ async def test_a_forged_proof_is_rejected_and_its_sender_penalised(
 @pytest.mark.slow
 async def test_proofs_about_unknown_authors_are_ignored(tmp_path: Path) -> None:
     one, other = carl()
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         # Forged proofs are ignored too, because proofs about strangers are not verified.
         for proof in (
             fork((one.records[2].entry,), (other.records[2].entry,)),
             fork((one.records[2].entry,), (unsigned(other.records[2].entry),)),
         ):
-            await here.mallory.say(session_with_proof(proof))
-            await here.lives_on()
+            await here.mallory.send(session_with_proof(proof))
+            await here.assert_healthy()
             assert here.mallory.network.peer_id in here.ann.participant.replication.synced_peers
             await here.mallory.hang_up()
         assert here.score == 0
@@ -128,9 +128,9 @@ async def test_proofs_about_unknown_authors_are_ignored(tmp_path: Path) -> None:
 
 async def test_a_fork_proof_goes_from_node_to_node_over_real_streams(tmp_path: Path) -> None:
     one, other = carl()
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         await store_and_sync(here, one.records)
-        await here.mallory.say(
+        await here.mallory.send(
             session_with_proof(fork((one.records[2].entry,), (other.records[2].entry,)))
         )
         for house in (here.ann, here.ben):
@@ -152,9 +152,9 @@ async def test_a_proof_of_conflicting_checkpoints_freezes_their_author_on_both_h
     one, _ = carl()
     roots = (b"\x01" * 32, b"\x02" * 32)
     proof = prove_claims(*(RootClaim(sign_checkpoint(one.key, 2, root).encode()) for root in roots))
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         await store_and_sync(here, one.records)
-        await here.mallory.say(session_with_proof(proof))
+        await here.mallory.send(session_with_proof(proof))
         for house in (here.ann, here.ben):
             chains = house.participant.chains
             await eventually(lambda chains=chains: chains.false_from(one.public) == 2)
@@ -173,14 +173,14 @@ async def test_overselling_is_proven_even_if_a_relay_corrupts_the_inner_signatur
         else record
         for record in liar.records
     ]
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         await store_and_sync(here, liar.records[:1])
         last = liar.records[-1].entry
         named = Heads((NamedHead(liar.public, last.seq, last.id[:8]),))
-        await here.mallory.say(HELLO + encode_message(named) + LISTED)
-        await here.mallory.hear(FrameKind.WANT)
+        await here.mallory.send(HELLO + encode_message(named) + LISTED)
+        await here.mallory.receive(FrameKind.WANT)
         body = b"".join(map(encode_record, garbled[1:]))
-        await here.mallory.say(frame(FrameKind.ENTRIES, body))
+        await here.mallory.send(frame(FrameKind.ENTRIES, body))
         for house in (here.ann, here.ben):
             chains = house.participant.chains
             await eventually(lambda chains=chains: chains.is_frozen(liar.public))

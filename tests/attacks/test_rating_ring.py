@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.ledger.reputation import WHOLE, Dealing, Dealings, TrustView, reputation, view
@@ -109,22 +109,22 @@ def test_a_badly_rated_partner_loses_trust_and_passes_none_on() -> None:
 async def test_a_trade_creates_trust_only_once_it_is_settled_and_a_rating_adjusts_that_trust() -> (
     None
 ):
-    async with street(MemoryMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         lot = await ann.list()
         await eventually(lambda: ben.has_lot(lot))
         trade = (await ben.participant.trading.trade_service.propose(lot, 473)).id
-        await ann.sees(trade, TradeState.PROPOSED)
+        await ann.wait_for_trade(trade, TradeState.PROPOSED)
         await ann.participant.trading.trade_service.accept(trade)
         for household in (ann, ben):
-            await household.sees(trade, TradeState.CONFIRMED)
+            await household.wait_for_trade(trade, TradeState.CONFIRMED)
         assert ben.participant.reputations.trust == {}
         await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
-        await ben.sees(trade, TradeState.IN_CUSTODY)
+        await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
         await ben.participant.trading.trade_service.receive(trade, None)
-        await ann.sees(trade, TradeState.DELIVERED)
+        await ann.wait_for_trade(trade, TradeState.DELIVERED)
         await ann.participant.trading.trade_service.paid(trade, None)
-        await ben.sees(trade, TradeState.SETTLED)
+        await ben.wait_for_trade(trade, TradeState.SETTLED)
         await eventually(lambda: ben.participant.reputations.trust == {ann.author: 1.0})
         found = ben.participant.reputations.of(ann.author)
         assert (found.trust, found.steps) == (WHOLE, 1)

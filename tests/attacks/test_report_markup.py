@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.ledger.authors import NOW_MS, SALT, Author, named
-from tests.node.features.audit.test_html_report import Outline, hold
+from tests.ledger.authors import NOW_MS, SALT, Author, hash_of
+from tests.node.features.audit.test_html_report import Outline, store_chains
 
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import Finding, Report, Severity
@@ -35,10 +35,12 @@ HOSTILE = [
 
 def ledger(name: str) -> MemoryStore:
     """Return a ledger with one chain, whose author and listing are both called `name`."""
-    author, root = Author("hostile"), SigningKey(named("root"))
+    author, root = Author("hostile"), SigningKey(hash_of("root"))
     certificate = Certificate.issue(root, author.public, NOW_MS).raw
     fact = certificate_commitment(SALT, certificate)
-    author.say(EntryType.GENESIS, encode_payload(Genesis(name, certificate, SALT)), facts=(fact,))
+    author.append_entry(
+        EntryType.GENESIS, encode_payload(Genesis(name, certificate, SALT)), facts=(fact,)
+    )
     author.offer(
         3,
         payload=encode_payload(
@@ -52,7 +54,7 @@ def ledger(name: str) -> MemoryStore:
         ),
     )
     store = MemoryStore()
-    hold(store, author.records)
+    store_chains(store, author.records)
     return store
 
 

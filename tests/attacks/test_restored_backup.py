@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 import trio
 from tests.ledger.authors import CELL, NOW_MS, UNTIL_MS
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, street
 from tests.private_state import stored_json
 from trio.testing import MockClock
@@ -166,7 +166,7 @@ async def test_the_restored_device_can_decrypt_what_was_encrypted_for_the_old_on
     again = Backup.open(Backup.of(second, [], NOW_MS).seal(), root)
     third, _ = again.restore(tmp_path / "third", root, NOW_MS)
     assert third.former_box_seeds == (second.box_seed, home.box_seed)
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         ann = await lane.open("ann")
         chains = ann.participant.chains
         old, me = BoxKey(home.box_seed), chains.author
@@ -256,8 +256,8 @@ async def test_a_ledger_that_is_older_than_its_rollback_guard_refuses_to_append(
 async def test_a_node_that_lost_its_own_entries_appends_again_after_fetching_them_from_a_peer(
     tmp_path: Path, lost: str
 ) -> None:
-    async with street(MemoryMaker(), tmp_path) as lane:
-        anna, bo = await lane.settle("anna", "bo")
+    async with street(MemoryNetworkFactory(), tmp_path) as lane:
+        anna, bo = await lane.start_connected("anna", "bo")
         await anna.list(name="Before")
         await anna.stop()
         database = tmp_path / "anna.db"
@@ -306,8 +306,8 @@ async def roll_back(anna: Household, tmp_path: Path, *others: Household) -> list
 async def test_a_rolled_back_node_refetches_its_own_entries_from_a_peer_instead_of_forking(
     tmp_path: Path,
 ) -> None:
-    async with street(MemoryMaker(), tmp_path) as lane:
-        anna, bo = await lane.settle("anna", "bo")
+    async with street(MemoryNetworkFactory(), tmp_path) as lane:
+        anna, bo = await lane.start_connected("anna", "bo")
         await roll_back(anna, tmp_path, bo)
         await bo.start()
         await anna.join(bo)
@@ -324,10 +324,10 @@ async def test_a_rolled_back_node_refetches_its_own_entries_from_a_peer_instead_
 async def test_nothing_is_appended_while_a_peer_announces_newer_entries_of_our_chain(
     tmp_path: Path,
 ) -> None:
-    async with street(MemoryMaker(), tmp_path) as lane:
-        anna, bo = await lane.settle("anna", "bo")
+    async with street(MemoryNetworkFactory(), tmp_path) as lane:
+        anna, bo = await lane.start_connected("anna", "bo")
         await roll_back(anna, tmp_path, bo)
-        by_hand = lane.maker.node("a neighbour by hand")
+        by_hand = lane.network_factory.node("a neighbour by hand")
         async with by_hand.run():
             await by_hand.connect(anna.address)
             stream = await by_hand.open_stream(anna.network.peer_id, SYNC_PROTOCOL)
@@ -375,9 +375,9 @@ class FalseHeadPeer:
 
 @pytest.mark.slow
 async def test_a_peer_that_lied_about_our_chain_head_cannot_block_appends_a_second_time() -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         anna = await lane.open("anna")
-        by_hand = lane.maker.node("a neighbour by hand")
+        by_hand = lane.network_factory.node("a neighbour by hand")
         async with by_hand.run():
             await by_hand.connect(anna.address)
             namer, own_head = FalseHeadPeer(anna, by_hand), anna.participant.replication.own_head
@@ -394,9 +394,9 @@ async def test_a_peer_that_lied_about_our_chain_head_cannot_block_appends_a_seco
 async def test_reconnecting_does_not_extend_a_peers_time_to_deliver_announced_entries(
     autojump_clock: MockClock,
 ) -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         anna = await lane.open("anna")
-        by_hand = lane.maker.node("a neighbour by hand")
+        by_hand = lane.network_factory.node("a neighbour by hand")
         async with by_hand.run():
             await by_hand.connect(anna.address)
             namer, begun_s = FalseHeadPeer(anna, by_hand), trio.current_time()
@@ -415,11 +415,11 @@ async def test_reconnecting_does_not_extend_a_peers_time_to_deliver_announced_en
 async def test_successive_sybils_block_appends_no_longer_than_a_single_one(
     autojump_clock: MockClock,
 ) -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         anna = await lane.open("anna")
         begun_s, held_up_s = trio.current_time(), 0.0
         for number in range(12):
-            sybil = lane.maker.node(f"a sybil {number}")
+            sybil = lane.network_factory.node(f"a sybil {number}")
             async with sybil.run():
                 await sybil.connect(anna.address)
                 await FalseHeadPeer(anna, sybil, 10**6).name()
@@ -442,11 +442,11 @@ async def test_successive_sybils_block_appends_no_longer_than_a_single_one(
 async def test_sixty_silent_peers_in_succession_delay_appends_by_about_a_minute_at_most(
     autojump_clock: MockClock,
 ) -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         anna = await lane.open("anna")
         held_up_s = 0.0
         for number in range(60):
-            silent = lane.maker.node(f"a silent one {number}")
+            silent = lane.network_factory.node(f"a silent one {number}")
             async with silent.run():
                 await silent.connect(anna.address)
                 await eventually(lambda silent=silent: silent.peer_id in anna.network.peers())
@@ -459,7 +459,7 @@ async def test_sixty_silent_peers_in_succession_delay_appends_by_about_a_minute_
 async def test_a_node_without_peers_can_append_but_its_chain_head_is_unconfirmed_until_a_peer_joins(
     tmp_path: Path,
 ) -> None:
-    async with street(MemoryMaker(), tmp_path) as lane:
+    async with street(MemoryNetworkFactory(), tmp_path) as lane:
         anna = await lane.open("anna")
         await anna.list()
         assert not anna.participant.replication.own_head.is_confirmed

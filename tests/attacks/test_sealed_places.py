@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import MINUTE_MS, Household, street
 
 from passby.geo.cells import centre_of
@@ -51,8 +51,8 @@ async def test_only_the_traveller_who_asked_can_read_a_listings_exact_location(
 
     monkeypatch.setattr(MemoryStream, "send_all", listening)
     monkeypatch.setattr(MemoryNetwork, "publish", recording_publish)
-    async with street(MemoryMaker()) as here:
-        ann, ben, eve = await here.settle("ann", "ben", "eve")
+    async with street(MemoryNetworkFactory()) as here:
+        ann, ben, eve = await here.start_connected("ann", "ben", "eve")
         lot = await ann.list(name="Eggs", category="food/eggs", unit="H87", amount=6, price=GIFT)
         await eventually(lambda: ben.has_lot(lot) and eve.has_lot(lot))
         latitude, longitude = centre_of(ann.home)
@@ -89,8 +89,8 @@ async def test_only_the_traveller_who_asked_can_read_a_listings_exact_location(
 
 
 async def test_a_buyers_node_refuses_an_unsolicited_quote_with_a_pickup_location() -> None:
-    async with street(MemoryMaker()) as here:
-        ann, ben = await here.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as here:
+        ann, ben = await here.start_connected("ann", "ben")
         lot = await ann.list()
         await eventually(lambda: ben.has_lot(lot))
         own = record(ann, lot)
@@ -106,8 +106,8 @@ async def test_a_buyers_node_refuses_an_unsolicited_quote_with_a_pickup_location
 
 
 async def test_a_seller_cannot_send_a_quote_with_invalid_coordinates() -> None:
-    async with street(MemoryMaker()) as here:
-        ann, ben = await here.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as here:
+        ann, ben = await here.start_connected("ann", "ben")
         lot = await ann.list()
         own = record(ann, lot)
         with pytest.raises(UsageError, match="latitude"):

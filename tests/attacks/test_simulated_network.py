@@ -23,7 +23,7 @@ from tests.attacks.forgeries import FORGERIES, SMALL_ORDER, genesis, offer
 from tests.attacks.process import EGGS, pair
 from tests.attacks.test_forged_proofs import fork
 from tests.ledger.authors import Author
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import HOME, Household, street
 
 from passby.geo.cells import topic_cell
@@ -61,20 +61,20 @@ class Town:
         lot = await ann.list()
         await eventually(lambda: ben.has_lot(lot))
         trade = (await ben.participant.trading.trade_service.propose(lot, 473)).id
-        await ann.sees(trade, TradeState.PROPOSED)
+        await ann.wait_for_trade(trade, TradeState.PROPOSED)
         await ann.participant.trading.trade_service.accept(trade)
         for one in (ann, ben):
-            await one.sees(trade, TradeState.CONFIRMED)
+            await one.wait_for_trade(trade, TradeState.CONFIRMED)
         await eventually(
             lambda: ann.participant.trading.trade_service.trade(trade).legs[0].commit is not None
         )
         await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
-        await ben.sees(trade, TradeState.IN_CUSTODY)
+        await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
         await ben.participant.trading.trade_service.receive(trade, None)
-        await ann.sees(trade, TradeState.DELIVERED)
+        await ann.wait_for_trade(trade, TradeState.DELIVERED)
         await ann.participant.trading.trade_service.paid(trade, None)
         for one in (ann, ben):
-            await one.sees(trade, TradeState.SETTLED)
+            await one.wait_for_trade(trade, TradeState.SETTLED)
 
     @asynccontextmanager
     async def keeps_trading(self) -> AsyncIterator[None]:
@@ -88,7 +88,7 @@ class Town:
 
 @pytest.fixture
 async def town() -> AsyncIterator[Town]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         folk = [await here.open(f"house {number}") for number in range(TOWN)]
         for number, one in enumerate(folk):
             await one.join(folk[(number + 1) % TOWN], folk[(number + 3) % TOWN])
@@ -200,7 +200,7 @@ async def test_attack_07_a_backdated_entry_is_proven_misbehaviour(town: Town) ->
     liar = Author("backdater")
     liar.genesis()
     liar.note()
-    liar.say(200, at_ms=liar.records[-1].entry.at_ms - 1)
+    liar.append_entry(200, at_ms=liar.records[-1].entry.at_ms - 1)
     for one in town.folk:
         one.participant.web_of_trust.follow([liar.public])
     async with town.keeps_trading():

@@ -168,7 +168,7 @@ def test_offline_nodes_and_new_nodes_get_the_fork_proof_when_they_connect() -> N
     mallory.genesis()
     mallory.note()
     other = mallory.fork(2)
-    other.say(201)
+    other.append_entry(201)
 
     async def scenario(village: SimulatedCluster, nursery: trio.Nursery) -> None:
         first, *_, last = village.villagers
@@ -204,8 +204,8 @@ def test_proof_of_an_earlier_fork_moves_the_point_where_all_nodes_freeze_the_cha
     for _ in range(6):
         mallory.note()
     late, early = mallory.fork(6), mallory.fork(3)
-    late.say(201)
-    early.say(201)
+    late.append_entry(201)
+    early.append_entry(201)
 
     async def scenario(village: SimulatedCluster, _: trio.Nursery) -> None:
         first, *_, last = village.villagers
@@ -244,7 +244,7 @@ def test_every_fork_seen_by_honest_nodes_is_proven_to_all_on_a_lossy_network(
                 at = dice.randint(2, len(liar.records))
                 other = liar.fork(at)
                 for _ in range(dice.randint(1, 3)):
-                    other.say(dice.randint(200, 250))
+                    other.append_entry(dice.randint(200, 250))
                 liars.append((liar.public, at))
                 one, two = dice.sample(village.villagers, 2)
                 await deliver(one, liar.records)

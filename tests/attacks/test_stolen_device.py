@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.ledger.checkpoint import WitnessKey
@@ -21,11 +21,13 @@ from passby.protocol.trade import TradeState
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
-async def seal(lost: Household, by: Household, seq: int, opening: Opening | None = None) -> None:
+async def revoke_device(
+    lost: Household, by: Household, seq: int, opening: Opening | None = None
+) -> None:
     """Publish the lost device's revocation in the chain of another of the user's devices."""
     await eventually(lambda: by.participant.chains.head_seq(lost.author) >= seq)
     last = by.participant.chains.reader.record_at(lost.author, seq)
@@ -38,12 +40,12 @@ async def seal(lost: Household, by: Household, seq: int, opening: Opening | None
 async def test_a_stolen_devices_entries_after_its_revocation_are_refused_by_all_nodes(
     lane: Street,
 ) -> None:
-    phone, bo, cleo = await lane.settle("phone", "bo", "cleo")
+    phone, bo, cleo = await lane.start_connected("phone", "bo", "cleo")
     laptop = await lane.open("laptop", of=phone)
     await laptop.join(phone, bo)
     lot = await phone.list()
     await eventually(lambda: bo.has_lot(lot) and cleo.has_lot(lot))
-    await seal(phone, laptop, 2)
+    await revoke_device(phone, laptop, 2)
     for other in (bo, cleo, laptop):
         await eventually(lambda other=other: not other.has_lot(lot))  # type: ignore[misc]  # bound early
         assert other.participant.chains.reader.sealed() == {phone.author: 2}
@@ -52,14 +54,14 @@ async def test_a_stolen_devices_entries_after_its_revocation_are_refused_by_all_
 
 
 async def test_keeping_a_stolen_device_offline_does_not_evade_its_revocation(lane: Street) -> None:
-    phone, bo = await lane.settle("phone", "bo")
+    phone, bo = await lane.start_connected("phone", "bo")
     laptop = await lane.open("laptop", of=phone)
     await laptop.join(bo)
     lot = await phone.list()
     await eventually(lambda: bo.has_lot(lot))
     await phone.network.disconnect(bo.network.peer_id)
     false = await phone.list(name="Not mine to give")
-    await seal(phone, laptop, 2)
+    await revoke_device(phone, laptop, 2)
     await eventually(lambda: not bo.has_lot(lot))
     await phone.join(bo)
     later = await laptop.list(name="Honest goods")
@@ -75,13 +77,13 @@ async def test_keeping_a_stolen_device_offline_does_not_evade_its_revocation(lan
 async def test_revoking_a_stolen_anonymous_device_removes_its_listing_and_reveals_its_owner(
     lane: Street,
 ) -> None:
-    laptop, bo = await lane.settle("laptop", "bo")
+    laptop, bo = await lane.start_connected("laptop", "bo")
     phone = await lane.open("phone", of=laptop, trip=True)
     await phone.join(laptop, bo)
     lot = await phone.list()
     await eventually(lambda: bo.has_lot(lot) and laptop.has_lot(lot))
     assert bo.participant.chains.reader.person_of(phone.author) == phone.author
-    await seal(phone, laptop, 2, Opening(bytes(16), phone.certificate))
+    await revoke_device(phone, laptop, 2, Opening(bytes(16), phone.certificate))
     for other in (bo, laptop):
         await eventually(lambda other=other: not other.has_lot(lot))  # type: ignore[misc]  # bound early
         assert other.participant.chains.reader.sealed() == {phone.author: 2}
@@ -93,7 +95,7 @@ async def test_a_stranger_can_neither_revoke_an_anonymous_device_nor_reveal_its_
     lane: Street,
 ) -> None:
     phone = await lane.open("phone", trip=True)
-    bo, thief = await lane.settle("bo", "thief")
+    bo, thief = await lane.start_connected("bo", "thief")
     await phone.join(bo, thief)
     lot = await phone.list()
     await eventually(lambda: bo.has_lot(lot) and thief.has_lot(lot))
@@ -124,7 +126,7 @@ async def test_a_stranger_can_neither_revoke_an_anonymous_device_nor_reveal_its_
 async def test_a_thiefs_unconfirmed_reservation_disappears_when_the_revocation_arrives(
     lane: Street,
 ) -> None:
-    phone, bo = await lane.settle("phone", "bo")
+    phone, bo = await lane.start_connected("phone", "bo")
     laptop = await lane.open("laptop", of=phone)
     await laptop.join(phone, bo)
     # Bo requires a cosignature from an absent witness, so he never confirms.
@@ -134,16 +136,16 @@ async def test_a_thiefs_unconfirmed_reservation_disappears_when_the_revocation_a
     await eventually(lambda: bo.has_lot(lot))
     desk = bo.participant.trading.trade_service
     trade = await desk.propose(lot, 473)
-    await phone.sees(trade.id, TradeState.PROPOSED)
+    await phone.wait_for_trade(trade.id, TradeState.PROPOSED)
     await phone.participant.trading.trade_service.accept(trade.id)
     await eventually(lambda: bool(desk.trade(trade.id).legs[0].reserves))
-    await seal(phone, laptop, 2)
+    await revoke_device(phone, laptop, 2)
     await eventually(lambda: bo.participant.chains.is_closed(phone.author))
     assert not desk.trade(trade.id).legs[0].reserves
 
 
 async def test_a_thief_cannot_revoke_a_device_without_its_recovery_phrase(lane: Street) -> None:
-    phone, bo, thief = await lane.settle("phone", "bo", "thief")
+    phone, bo, thief = await lane.start_connected("phone", "bo", "thief")
     lot = await phone.list()
     await eventually(lambda: bo.has_lot(lot) and thief.has_lot(lot))
     genesis = thief.participant.chains.reader.record_at(phone.author, 1)

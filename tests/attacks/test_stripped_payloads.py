@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import HOME, Household, street
 
 from passby.geo.cells import topic_cell
@@ -24,7 +24,7 @@ def record_of(household: Household, seq: int) -> Record:
 
 
 async def test_gossip_without_its_payload_is_rejected_and_does_not_hide_the_listing() -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, ben = await here.open("ann"), await here.open("ben")
         lot = await ann.list()
         genesis, offer = record_of(ann, 1), record_of(ann, 2)
@@ -37,7 +37,7 @@ async def test_gossip_without_its_payload_is_rejected_and_does_not_hide_the_list
 
 
 async def test_an_offer_stored_without_its_payload_is_listed_once_gossip_delivers_it() -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, ben = await here.open("ann"), await here.open("ben")
         lot = await ann.list()
         genesis, offer = record_of(ann, 1), record_of(ann, 2)
@@ -64,7 +64,7 @@ async def store_records(household: Household, *records: Record) -> None:
 
 @pytest.mark.slow
 async def test_payloads_that_one_peer_stripped_are_fetched_from_another() -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, mallory, ben, cleo = [
             await here.open(name) for name in ("ann", "mallory", "ben", "cleo")
         ]
@@ -87,7 +87,7 @@ async def test_payloads_that_one_peer_stripped_are_fetched_from_another() -> Non
 
 
 async def test_a_locally_erased_payload_is_neither_requested_nor_stored() -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, ben = await here.open("ann"), await here.open("ben")
         lot = await ann.list()
         await store_records(ben, record_of(ann, 1), record_of(ann, 2))
@@ -104,7 +104,7 @@ async def test_a_locally_erased_payload_is_neither_requested_nor_stored() -> Non
 
 @pytest.mark.slow
 async def test_a_peer_that_erased_a_payload_responds_that_it_has_none() -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, ben, cleo = [await here.open(name) for name in ("ann", "ben", "cleo")]
         lot = await ann.list()
         await store_records(ben, record_of(ann, 1), record_of(ann, 2))
@@ -119,7 +119,7 @@ async def test_a_peer_that_erased_a_payload_responds_that_it_has_none() -> None:
 
 @pytest.mark.slow
 async def test_a_payload_that_does_not_match_its_hash_penalises_the_sender() -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, mallory, cleo = [await here.open(name) for name in ("ann", "mallory", "cleo")]
         lot = await ann.list()
         await store_records(cleo, record_of(ann, 1), Record(record_of(ann, 2).entry))

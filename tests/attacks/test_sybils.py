@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 import trio
-from tests.attacks.lane import MIB, peak_rss
+from tests.attacks.attack_network import MIB, peak_rss
 from tests.ledger.authors import Author
-from tests.node.networks import Libp2pMaker, MemoryMaker, eventually
+from tests.node.networks import Libp2pNetworkFactory, MemoryNetworkFactory, eventually
 from tests.node.street import HOME, Household, Street, street
 
 from passby.geo.cells import cell_at, topic_cell
@@ -37,7 +37,7 @@ ROOM = 64 * CHAIN_WEIGHT_MIN
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -45,7 +45,9 @@ async def lane() -> AsyncIterator[Street]:
 async def both(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[Street]:
     """Run a test twice: on an in-memory network, and over real TCP with on-disk ledgers."""
     maker, folder = (
-        (MemoryMaker(), None) if request.param == "memory" else (Libp2pMaker(), tmp_path)
+        (MemoryNetworkFactory(), None)
+        if request.param == "memory"
+        else (Libp2pNetworkFactory(), tmp_path)
     )
     async with street(maker, folder) as here:
         yield here
@@ -74,7 +76,7 @@ def sybil(name: str, lots: int = 1, cell: int = HOME, text: str = "") -> Author:
     )
     for _ in range(lots):
         seq = len(author.records) + 1
-        author.say(
+        author.append_entry(
             EntryType.OFFER,
             offer,
             stock=(seq, 0, 0, 1, 1, 0),
@@ -109,7 +111,7 @@ async def test_a_flood_of_sybils_leaves_honest_listings_visible(
     both: Street, small_quota: int
 ) -> None:
     """Covers attack 15 in README.md: an attacker floods a cell with fake authors."""
-    ann, ben, mallory = await both.settle("ann", "ben", "mallory")
+    ann, ben, mallory = await both.start_connected("ann", "ben", "mallory")
     await ann.vouch(ben)
     lot = await ben.list()
     await eventually(lambda: ann.has_lot(lot))
@@ -138,7 +140,7 @@ async def test_a_flood_of_sybils_leaves_honest_listings_visible(
 async def test_a_flood_does_not_evict_an_author_known_for_a_day(
     lane: Street, small_quota: int
 ) -> None:
-    ann, ben, mallory = await lane.settle("ann", "ben", "mallory")
+    ann, ben, mallory = await lane.start_connected("ann", "ben", "mallory")
     lot = await ben.list()
     await eventually(lambda: ann.has_lot(lot))
     lane.pass_time(DAY_MS, ann, ben, mallory)
@@ -155,7 +157,7 @@ async def test_a_flood_does_not_evict_an_author_known_for_a_day(
 @pytest.mark.slow
 async def test_a_flood_through_sync_cannot_fill_the_disk(both: Street, small_quota: int) -> None:
     """Covers attack 31 in README.md: an attacker syncs many long chains of fake authors."""
-    ann, mallory = await both.settle("ann", "mallory")
+    ann, mallory = await both.start_connected("ann", "mallory")
     before = peak_rss()
     elsewhere = cell_at(-33.87, 151.21)
     sybils = [
@@ -181,7 +183,7 @@ async def test_a_flood_through_sync_cannot_fill_the_disk(both: Street, small_quo
 async def test_an_evicted_author_is_not_refetched_immediately(
     lane: Street, small_quota: int
 ) -> None:
-    ann, mallory = await lane.settle("ann", "mallory")
+    ann, mallory = await lane.start_connected("ann", "mallory")
     sybils = [sybil(f"sybil {number}") for number in range(100)]
     await flood(mallory, sybils)
     quotas = ann.participant.quotas
@@ -215,7 +217,7 @@ async def test_a_full_quota_for_unvouched_authors_admits_only_a_limited_burst_of
 async def test_gossip_from_many_keys_shares_one_rate_limit_and_is_never_rejected(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await ann.vouch(ben)
     said = [
         gossip(ann, sybil(f"sybil {number}").records[1], f"peer {number}")
@@ -257,7 +259,7 @@ async def test_forged_gossip_does_not_use_up_the_rate_limit_of_the_author_it_imp
 async def test_an_attackers_vouches_stop_raising_sybil_quotas_once_our_vouch_for_it_is_withdrawn(
     lane: Street,
 ) -> None:
-    ann, mallory = await lane.settle("ann", "mallory")
+    ann, mallory = await lane.start_connected("ann", "mallory")
     await ann.vouch(mallory)
     sybils = [sybil(f"sybil {number}", 80) for number in range(5)]
     for author in sybils:
@@ -276,12 +278,12 @@ async def test_a_buyer_gets_only_one_reservation_at_a_time_until_the_seller_vouc
     lane: Street,
 ) -> None:
     """Covers attack 27 in README.md: throwaway identities try to tie up a seller's stock."""
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lots = [await ann.list(), await ann.list()]
     await eventually(lambda: all(ben.has_lot(lot) for lot in lots))
     trades = [(await ben.participant.trading.trade_service.propose(lot, 473)).id for lot in lots]
     for trade in trades:
-        await ann.sees(trade, TradeState.PROPOSED)
+        await ann.wait_for_trade(trade, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trades[0])
     with pytest.raises(RefusedError, match="one reservation at a time"):
         await ann.participant.trading.trade_service.accept(trades[1])
@@ -289,37 +291,37 @@ async def test_a_buyer_gets_only_one_reservation_at_a_time_until_the_seller_vouc
     # Once somebody vouches for the buyer, it may reserve more.
     await ann.vouch(ben)
     await ann.participant.trading.trade_service.accept(trades[1])
-    await ben.sees(trades[1], TradeState.CONFIRMED)
+    await ben.wait_for_trade(trades[1], TradeState.CONFIRMED)
 
 
 async def test_an_unvouched_buyer_may_reserve_a_second_listing_once_the_first_is_handed_over(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lots = [await ann.list(), await ann.list()]
     await eventually(lambda: all(ben.has_lot(lot) for lot in lots))
     first = (await ben.participant.trading.trade_service.propose(lots[0], 473)).id
-    await ann.sees(first, TradeState.PROPOSED)
+    await ann.wait_for_trade(first, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(first)
-    await ann.sees(first, TradeState.CONFIRMED)
-    await ben.sees(first, TradeState.CONFIRMED)
+    await ann.wait_for_trade(first, TradeState.CONFIRMED)
+    await ben.wait_for_trade(first, TradeState.CONFIRMED)
     await ann.participant.trading.trade_service.handover(first, ben.code(first), None)
-    await ben.sees(first, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(first, TradeState.IN_CUSTODY)
     second = (await ben.participant.trading.trade_service.propose(lots[1], 473)).id
-    await ann.sees(second, TradeState.PROPOSED)
+    await ann.wait_for_trade(second, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(second)
-    await ann.sees(second, TradeState.CONFIRMED)
+    await ann.wait_for_trade(second, TradeState.CONFIRMED)
 
 
 @pytest.mark.slow
 async def test_accepting_a_trade_raises_the_buyers_storage_quota_and_settling_it_creates_trust(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = (await ben.participant.trading.trade_service.propose(lot, 473)).id
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     # A proposal alone does not raise the quota.
     assert ann.participant.quotas.wanted_to(ben.author) <= UNVOUCHED_ENTRIES
     await ann.participant.trading.trade_service.accept(trade)
@@ -328,13 +330,13 @@ async def test_accepting_a_trade_raises_the_buyers_storage_quota_and_settling_it
     for _ in range(100):
         await ben.list()
     for household in (ann, ben):
-        await household.sees(trade, TradeState.CONFIRMED)
+        await household.wait_for_trade(trade, TradeState.CONFIRMED)
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
     await ben.participant.trading.trade_service.receive(trade, None)
-    await ann.sees(trade, TradeState.DELIVERED)
+    await ann.wait_for_trade(trade, TradeState.DELIVERED)
     await ann.participant.trading.trade_service.paid(trade, None)
-    await ben.sees(trade, TradeState.SETTLED)
+    await ben.wait_for_trade(trade, TradeState.SETTLED)
     for one, other in ((ann, ben), (ben, ann)):
         await eventually(
             lambda one=one, other=other: one.participant.web_of_trust.has(other.author)
@@ -363,7 +365,7 @@ async def test_looking_up_a_name_shared_by_many_authors_fails_with_a_short_list_
     assert names.find("Ann", chains.heads) == ann.author
     for number in range(20):
         false = Author(f"false Ann {number}")
-        false.say(EntryType.GENESIS, encode_payload(Genesis("ANN")), facts=(bytes(32),))
+        false.append_entry(EntryType.GENESIS, encode_payload(Genesis("ANN")), facts=(bytes(32),))
         await chains.admit(false.records, SignatureCheck.RUNS)
     with pytest.raises(RefusedError, match="21 people") as caught:
         names.find("ann", chains.heads)
@@ -376,7 +378,7 @@ async def test_an_author_cannot_get_an_honest_peer_penalised_for_forwarding_part
     lane: Street,
 ) -> None:
     """If only a chain's last signature is valid, a peer must not serve just its first part."""
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     sly = sybil("sly", 100)
     garbage = [
         Record(parse_entry(bytes(64) + record.entry.raw[64:]), record.salt, record.payload)

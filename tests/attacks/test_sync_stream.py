@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 import trio
+from tests.attacks.attack_network import HELLO, LISTED, MIB, attack_network, new_mallory, peak_rss
 from tests.attacks.forgeries import FORGERIES, SMALL_ORDER, genesis, small_order_genesis
-from tests.attacks.lane import HELLO, LISTED, MIB, lane, new_mallory, peak_rss
 from tests.ledger.authors import Author
 from tests.node.networks import eventually
 from tests.node.street import BRAKE_FLUID, HOME
@@ -39,20 +39,20 @@ FORGER = SigningKey(b"forger" + bytes(26))
 
 @pytest.mark.slow
 async def test_garbage_bytes_penalise_only_their_sender(tmp_path: Path) -> None:
-    async with lane(tmp_path) as here:
-        await here.mallory.say(random.Random(1).randbytes(10_000))
+    async with attack_network(tmp_path) as here:
+        await here.mallory.send(random.Random(1).randbytes(10_000))
         await here.is_penalised()
         await here.mallory.is_cut_off()
 
 
 async def test_an_endless_stream_is_closed_and_not_buffered(tmp_path: Path) -> None:
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         before = peak_rss()
         piece = bytes(65_000)
         endless = encode_uvarint(FRAME_MAX - 1) + bytes([99])
-        await here.mallory.say(HELLO + LISTED + endless)
+        await here.mallory.send(HELLO + LISTED + endless)
         for _ in range(3000):
-            if not await here.mallory.say(piece):
+            if not await here.mallory.send(piece):
                 break
         else:
             pytest.fail("200 MB were taken")
@@ -62,17 +62,17 @@ async def test_an_endless_stream_is_closed_and_not_buffered(tmp_path: Path) -> N
 
 @pytest.mark.parametrize("kind", [99, FrameKind.LISTED, FrameKind.CREDIT])
 async def test_a_flood_of_tiny_messages_closes_the_stream(tmp_path: Path, kind: int) -> None:
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         body = (1).to_bytes(4, "big") if kind == FrameKind.CREDIT else b""
         flood = frame(kind, body) * (SMALL_FRAMES_MAX + UNKNOWN_FRAMES_MAX + 2)
-        await here.mallory.say(HELLO + flood)
+        await here.mallory.send(HELLO + flood)
         await here.is_penalised()
         await here.mallory.is_cut_off()
 
 
 @pytest.mark.slow
 async def test_a_slow_reader_blocks_nobody_and_uses_little_memory(tmp_path: Path) -> None:
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         long = BRAKE_FLUID | {"text": "x" * 1400}
         draft = draft_of(read_listed(long), HOME, here.ann.clock())
         for _ in range(10):
@@ -82,19 +82,19 @@ async def test_a_slow_reader_blocks_nobody_and_uses_little_memory(tmp_path: Path
         before = peak_rss()
         want = encode_message(Wants((Want(here.ann.author, 1, SEQ_MAX),)))
         for _ in range(20):
-            await here.mallory.say(HELLO + LISTED + want)
+            await here.mallory.send(HELLO + LISTED + want)
             here.mallory.stream = None
-        await here.lives_on()
+        await here.assert_healthy()
         assert peak_rss() - before < 64 * MIB
 
 
 async def test_a_peer_that_goes_silent_after_hello_does_no_harm(tmp_path: Path) -> None:
-    async with lane(tmp_path) as here:
-        await here.mallory.say(HELLO)
+    async with attack_network(tmp_path) as here:
+        await here.mallory.send(HELLO)
         await eventually(
             lambda: here.mallory.network.peer_id in here.ann.participant.replication.synced_peers
         )
-        await here.lives_on()
+        await here.assert_healthy()
         assert here.score == 0
 
 
@@ -103,7 +103,7 @@ async def test_a_peer_that_goes_silent_after_hello_does_no_harm(tmp_path: Path) 
 async def test_peers_that_announce_heads_but_never_send_them_block_nobody(
     tmp_path: Path, lead: int
 ) -> None:
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         ann, ben = here.ann, here.ben
         second = new_mallory(ann.network.peer_id, "second")
         async with second.network.run():
@@ -122,7 +122,7 @@ async def test_peers_that_announce_heads_but_never_send_them_block_nobody(
             else:
                 # A longer download starts with the announced head entry, which neither liar sends.
                 for liar in liars:
-                    await liar.hear(FrameKind.WANT)
+                    await liar.receive(FrameKind.WANT)
             await ben.start()
             lot = await ben.list()
             await ben.join(ann)
@@ -133,9 +133,9 @@ async def test_peers_that_announce_heads_but_never_send_them_block_nobody(
 
 
 async def test_unrequested_entries_are_not_stored(tmp_path: Path) -> None:
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         record = genesis(FORGER, machine_clock())
-        await here.mallory.say(HELLO + LISTED + frame(FrameKind.ENTRIES, encode_record(record)))
+        await here.mallory.send(HELLO + LISTED + frame(FrameKind.ENTRIES, encode_record(record)))
         await here.is_penalised()
         await here.mallory.is_cut_off()
         assert here.holds(FORGER.public) == 0
@@ -152,10 +152,10 @@ async def test_a_peer_that_serves_a_corrupt_long_chain_is_disconnected_after_its
     raw = bytearray(encode_record(last))
     raw[10] ^= 1
     body = b"".join(encode_record(record) for record in author.records[:-1]) + bytes(raw)
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         await here.mallory.names(author.public, 10**6)
-        await here.mallory.hear(FrameKind.WANT)
-        await here.mallory.say(frame(FrameKind.ENTRIES, body))
+        await here.mallory.receive(FrameKind.WANT)
+        await here.mallory.send(frame(FrameKind.ENTRIES, body))
         await here.is_penalised()
         await here.mallory.is_cut_off()
         assert here.holds(author.public) == 0
@@ -164,17 +164,17 @@ async def test_a_peer_that_serves_a_corrupt_long_chain_is_disconnected_after_its
 @pytest.mark.slow
 @pytest.mark.parametrize("name", FORGERIES)
 async def test_a_forged_entry_is_rejected(tmp_path: Path, name: str) -> None:
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         first = genesis(FORGER, machine_clock())
         # Announce one entry at a time, because a batch that ends below the head is not stored.
         await here.mallory.names(FORGER.public, 1, first.entry.id[:8])
-        await here.mallory.hear(FrameKind.WANT)
-        await here.mallory.say(frame(FrameKind.ENTRIES, encode_record(first)))
+        await here.mallory.receive(FrameKind.WANT)
+        await here.mallory.send(frame(FrameKind.ENTRIES, encode_record(first)))
         await eventually(lambda: here.holds(FORGER.public) == 1)
         assert here.score == 0
-        await here.mallory.say(encode_message(Heads((NamedHead(FORGER.public, 2, b"anything"),))))
-        await here.mallory.hear(FrameKind.WANT)
-        await here.mallory.say(frame(FrameKind.ENTRIES, FORGERIES[name](FORGER, first)))
+        await here.mallory.send(encode_message(Heads((NamedHead(FORGER.public, 2, b"anything"),))))
+        await here.mallory.receive(FrameKind.WANT)
+        await here.mallory.send(frame(FrameKind.ENTRIES, FORGERIES[name](FORGER, first)))
         await here.is_penalised()
         await here.mallory.is_cut_off()
         assert here.holds(FORGER.public) == 1
@@ -182,19 +182,19 @@ async def test_a_forged_entry_is_rejected(tmp_path: Path, name: str) -> None:
 
 @pytest.mark.slow
 async def test_a_genesis_with_a_small_order_key_is_rejected(tmp_path: Path) -> None:
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         await here.mallory.names(SMALL_ORDER, 1)
-        await here.mallory.hear(FrameKind.WANT)
-        await here.mallory.say(frame(FrameKind.ENTRIES, small_order_genesis()))
+        await here.mallory.receive(FrameKind.WANT)
+        await here.mallory.send(frame(FrameKind.ENTRIES, small_order_genesis()))
         await here.is_penalised()
         assert here.holds(SMALL_ORDER) == 0
 
 
 async def test_a_peer_that_keeps_violating_the_protocol_is_disconnected(tmp_path: Path) -> None:
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         with trio.fail_after(60):
             while here.score > SCORE_CUT:
-                await here.mallory.say(b"\xff" * 100)
+                await here.mallory.send(b"\xff" * 100)
                 await here.mallory.is_cut_off()
         peer = here.mallory.network.peer_id
         await eventually(lambda: peer not in here.ann.network.peers())
@@ -203,12 +203,12 @@ async def test_a_peer_that_keeps_violating_the_protocol_is_disconnected(tmp_path
 async def test_one_peer_with_a_false_clock_does_not_stop_a_node_from_signing(
     tmp_path: Path,
 ) -> None:
-    async with lane(tmp_path) as here:
-        await here.mallory.say(encode_message(Hello(NETWORK_ID, at_ms=2**47)) + LISTED)
+    async with attack_network(tmp_path) as here:
+        await here.mallory.send(encode_message(Hello(NETWORK_ID, at_ms=2**47)) + LISTED)
         await eventually(
             lambda: here.mallory.network.peer_id in here.ann.participant.replication.synced_peers
         )
-        await here.lives_on()
+        await here.assert_healthy()
 
 
 @pytest.mark.slow
@@ -219,7 +219,7 @@ async def test_fuzzed_sessions_do_not_crash_the_node(tmp_path: Path) -> None:
     for _ in range(20):
         author.note()
     records = [encode_record(record) for record in author.records]
-    async with lane(tmp_path) as here:
+    async with attack_network(tmp_path) as here:
         ann = here.ann.author
         head = here.ann.participant.chains.heads[ann]
         pieces = [
@@ -245,9 +245,9 @@ async def test_fuzzed_sessions_do_not_crash_the_node(tmp_path: Path) -> None:
                 talk[dice.randrange(len(talk))] ^= 1 << dice.randrange(8)
             if dice.random() < 0.2:
                 del talk[dice.randrange(len(talk)) :]
-            await here.mallory.say(bytes(talk))
+            await here.mallory.send(bytes(talk))
             with trio.move_on_after(dice.choice((0, 0.01, 0.05))):
                 await here.mallory.is_cut_off()
             await here.mallory.hang_up()
-            here.forgive()
+            here.reset_score()
         assert not here.ann.participant.chains.is_frozen(ann)

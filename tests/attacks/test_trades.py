@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 import pytest
-from tests.ledger.authors import Author, named
-from tests.node.networks import MemoryMaker, eventually
+from tests.ledger.authors import Author, hash_of
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import HOME, Household, Street, street
 
 from passby.geo.cells import topic_cell
@@ -28,7 +28,7 @@ DAY_MS = 24 * 3_600_000
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -40,10 +40,10 @@ def stranger() -> Author:
 
 def propose(author: Author, lot: bytes, handover_until_ms: int) -> Record:
     now_ms = machine_clock()
-    return author.say(
+    return author.append_entry(
         EntryType.PROPOSE,
         refs=(lot,),
-        facts=(named("terms"), now_ms + DAY_MS, 1, 0, handover_until_ms),
+        facts=(hash_of("terms"), now_ms + DAY_MS, 1, 0, handover_until_ms),
         at_ms=now_ms,
     )
 
@@ -66,7 +66,7 @@ async def test_a_proposal_with_an_unbounded_handover_deadline_is_not_accepted(la
 
 
 async def test_a_handover_years_ahead_cannot_be_proposed(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await deliver_entries(ben, _copy_of(ann))
     with pytest.raises(UsageError, match="at most a year from now"):
@@ -96,7 +96,7 @@ async def test_a_buyer_does_not_confirm_a_reservation_with_an_unbounded_deadline
     offer = Offer(
         name="a ladder", category="tools", unit=Unit.PIECE, price=Price(1, 1, "EUR"), cell=HOME
     )
-    lot = lister.say(
+    lot = lister.append_entry(
         EntryType.OFFER,
         encode_payload(offer),
         stock=(2, 0, 0, 5, 5, 0),
@@ -104,11 +104,11 @@ async def test_a_buyer_does_not_confirm_a_reservation_with_an_unbounded_deadline
     )
     await deliver_entries(ben, lister)
     trade = (await ben.participant.trading.trade_service.propose(lot.entry.id, 1)).id
-    lister.say(
+    lister.append_entry(
         EntryType.RESERVE,
         refs=(trade, lot.entry.id),
         stock=(2, 2, 0, 1, 4, 1),
-        facts=(UINT64_MAX, named("secret")),
+        facts=(UINT64_MAX, hash_of("secret")),
         at_ms=machine_clock(),
     )
     await deliver_entries(ben, lister, since=2)
@@ -121,11 +121,11 @@ async def test_a_buyer_does_not_confirm_a_reservation_with_an_unbounded_deadline
 
 @pytest.mark.slow
 async def test_proposals_by_strangers_do_not_crowd_out_a_confirmed_trade(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await deliver_entries(ben, _copy_of(ann))
     trade = (await ben.participant.trading.trade_service.propose(lot, 473)).id
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade)
     taker = stranger()
     for _ in range(TRADES_ASKED_MAX + 20):
@@ -136,7 +136,7 @@ async def test_proposals_by_strangers_do_not_crowd_out_a_confirmed_trade(lane: S
     assert trade in open_trades
     # The proposals do not crowd out the confirmed trade after a restart either.
     await ann.restart(ben)
-    await ann.sees(trade, TradeState.CONFIRMED)
+    await ann.wait_for_trade(trade, TradeState.CONFIRMED)
     assert trade in [found.id for found in ann.participant.trading.trade_service.open_trades()]
 
 
@@ -144,7 +144,7 @@ async def test_proposals_by_strangers_do_not_crowd_out_a_confirmed_trade(lane: S
 async def test_a_flood_of_proposals_by_one_stranger_does_not_displace_those_of_other_buyers(
     lane: Street,
 ) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     await ann.vouch(ben)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot) and cem.has_lot(lot))
@@ -153,7 +153,7 @@ async def test_a_flood_of_proposals_by_one_stranger_does_not_displace_those_of_o
         (await each.participant.trading.trade_service.propose(lot, 10)).id for each in (ben, cem)
     ]
     for trade in asked:
-        await ann.sees(trade, TradeState.PROPOSED)
+        await ann.wait_for_trade(trade, TradeState.PROPOSED)
 
     def waiting() -> list[bytes]:
         return [found.id for found in ann.participant.trading.trade_service.open_trades()]
@@ -165,7 +165,7 @@ async def test_a_flood_of_proposals_by_one_stranger_does_not_displace_those_of_o
     assert len(waiting()) == TRADES_ASKED_MAX
     assert set(asked) <= set(waiting())
     await ann.participant.trading.trade_service.accept(asked[1])
-    await cem.sees(asked[1], TradeState.CONFIRMED)
+    await cem.wait_for_trade(asked[1], TradeState.CONFIRMED)
     # As many different strangers do not displace the vouched buyer either.
     for number in range(TRADES_ASKED_MAX + 20):
         made_up = Author(f"made up {number}")
@@ -179,7 +179,7 @@ async def test_a_flood_of_proposals_by_one_stranger_does_not_displace_those_of_o
 async def test_proposals_by_fake_keys_do_not_change_the_sync_scope(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     told = ann.participant.followed_chains.scope()
     takers = [Author(f"made up {number}") for number in range(SCOPES_MAX + 20)]
@@ -191,9 +191,9 @@ async def test_proposals_by_fake_keys_do_not_change_the_sync_scope(
     # A buyer whom she accepts is added to the scope, regardless of its cell.
     await eventually(lambda: ben.has_lot(lot))
     trade = (await ben.participant.trading.trade_service.propose(lot, 473)).id
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     assert ann.participant.followed_chains.scope().authors == told.authors | {ben.author}
 
 
@@ -205,7 +205,7 @@ async def test_a_batch_of_entries_about_one_trade_makes_the_node_check_that_trad
     taker = stranger()
     trade = propose(taker, lot, machine_clock() + DAY_MS).entry.id
     for _ in range(2 * TRADE_STEPS_MAX):
-        taker.say(EntryType.CANCEL, refs=(trade,), facts=(1,))
+        taker.append_entry(EntryType.CANCEL, refs=(trade,), facts=(1,))
     looks: list[bytes] = []
     desk = ann.participant.trading.trade_service
     ask = desk._open.concerns_me
@@ -222,17 +222,17 @@ async def test_a_batch_of_entries_about_one_trade_makes_the_node_check_that_trad
 
 
 async def test_cancel_entries_from_a_stranger_do_not_affect_a_trade(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await deliver_entries(ben, _copy_of(ann))
     trade = (await ben.participant.trading.trade_service.propose(lot, 473)).id
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     meddler = stranger()
     for _ in range(3):
-        meddler.say(EntryType.CANCEL, refs=(trade,), facts=(1,), at_ms=machine_clock())
+        meddler.append_entry(EntryType.CANCEL, refs=(trade,), facts=(1,), at_ms=machine_clock())
     await deliver_entries(ann, meddler)
     read = ann.participant.chains.reader.steps(trade, meddler.public, TRADE_STEPS_MAX)
     assert len(read) == 3
     assert ann.participant.trading.trade_service.trade(trade).state is TradeState.PROPOSED
     await ann.participant.trading.trade_service.accept(trade)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)

@@ -7,15 +7,23 @@ from collections.abc import Iterator
 
 import pytest
 import trio
-from tests.attacks.tap import Tap, TappedMaker
-from tests.node.networks import Libp2pMaker, Maker, MemoryMaker, eventually
+from tests.attacks.tap import Tap, TappedNetworkFactory
+from tests.node.networks import (
+    Libp2pNetworkFactory,
+    MemoryNetworkFactory,
+    NetworkFactory,
+    eventually,
+)
 from tests.node.street import Household, street
 
 from passby.node.api.messages import MessagesApi
 from passby.node.participant import PrivateData
 from passby.protocol.trade import TradeState
 
-MAKERS: list[type[MemoryMaker] | type[Libp2pMaker]] = [MemoryMaker, Libp2pMaker]
+MAKERS: list[type[MemoryNetworkFactory] | type[Libp2pNetworkFactory]] = [
+    MemoryNetworkFactory,
+    Libp2pNetworkFactory,
+]
 
 
 def encodings_of(secret: bytes) -> Iterator[bytes]:
@@ -46,12 +54,12 @@ def identifiers_of(who: Household) -> Iterator[bytes]:
 
 @pytest.mark.parametrize("maker", MAKERS)
 async def test_an_anonymous_devices_traffic_contains_nothing_that_identifies_its_owner(
-    maker: type[Maker],
+    maker: type[NetworkFactory],
 ) -> None:
     """Inspect an anonymous device's traffic as it syncs, trades and chats."""
     tap = Tap()
-    async with street(TappedMaker(maker(), tap)) as here:
-        ann, ben = await here.settle("ann", "ben")
+    async with street(TappedNetworkFactory(maker(), tap)) as here:
+        ann, ben = await here.start_connected("ann", "ben")
         await ann.vouch(ben)
         await ben.vouch(ann)
         hers = await ann.list()
@@ -67,9 +75,9 @@ async def test_an_anonymous_devices_traffic_contains_nothing_that_identifies_its
         lot = await eve.list()
         await eventually(lambda: road.has_lot(lot))
         trade = await road.participant.trading.trade_service.propose(lot, 473)
-        await eve.sees(trade.id, TradeState.PROPOSED)
+        await eve.wait_for_trade(trade.id, TradeState.PROPOSED)
         await eve.participant.trading.trade_service.accept(trade.id)
-        await road.sees(trade.id, TradeState.CONFIRMED)
+        await road.wait_for_trade(trade.id, TradeState.CONFIRMED)
         await MessagesApi(road.participant).say(trade.id, "I come by bicycle")
         await eventually(lambda: len(eve.participant.messenger.about(trade.id)) >= 1)
         said = bytes(tap.said[road.network.peer_id])
@@ -121,8 +129,8 @@ class RecordingProxy:
 async def test_a_network_eavesdropper_can_identify_neither_an_anonymous_device_nor_its_owner() -> (
     None
 ):
-    async with street(Libp2pMaker()) as here:
-        ann, eve = await here.settle("ann", "eve")
+    async with street(Libp2pNetworkFactory()) as here:
+        ann, eve = await here.start_connected("ann", "eve")
         await ann.list()
         road = await here.open("traveller", of=ann, trip=True)
         wire = RecordingProxy()

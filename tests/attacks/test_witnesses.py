@@ -7,9 +7,9 @@ from typing import cast
 
 import pytest
 import trio
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import HOME, MINUTE_MS, Household, Street, street
-from tests.node.trust.test_witness import cover, policy, reserved
+from tests.node.trust.test_witness import policy, quorum_status, reserved_trade
 
 from passby.ledger.checkpoint import RootClaim, WitnessKey, cosigned_at, origin_of, sign_checkpoint
 from passby.ledger.fraud_proof import ROOTS_RULE, Proof, ProofKind, prove_evidence
@@ -44,12 +44,12 @@ from passby.protocol.trade import TradeState
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
     """Yield an in-memory network that uses real time and threads."""
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
-def maker(lane: Street) -> MemoryMaker:
-    return cast("MemoryMaker", lane.maker)
+def maker(lane: Street) -> MemoryNetworkFactory:
+    return cast("MemoryNetworkFactory", lane.network_factory)
 
 
 async def twin(lane: Street, liar: Household) -> Household:
@@ -66,7 +66,9 @@ async def twin(lane: Street, liar: Household) -> Household:
 async def test_a_seller_who_forks_in_a_partition_cannot_sell_twice_to_buyers_who_need_a_quorum(
     lane: Street,
 ) -> None:
-    liar, ben, cleo, *witnesses = await lane.settle("liar", "ben", "cleo", "w1", "w2", "w3")
+    liar, ben, cleo, *witnesses = await lane.start_connected(
+        "liar", "ben", "cleo", "w1", "w2", "w3"
+    )
     lot = await liar.list()
     await eventually(lambda: all(one.has_lot(lot) for one in (ben, cleo, *witnesses)))
     ben.policy = cleo.policy = policy(2, *witnesses)
@@ -77,26 +79,26 @@ async def test_a_seller_who_forks_in_a_partition_cannot_sell_twice_to_buyers_who
     trades = {}
     for seller, buyer in ((liar, ben), (again, cleo)):
         trade = await buyer.participant.trading.trade_service.propose(lot, None)
-        await seller.sees(trade.id, TradeState.PROPOSED)
+        await seller.wait_for_trade(trade.id, TradeState.PROPOSED)
         await seller.participant.trading.trade_service.accept(trade.id)
         trades[buyer] = trade.id
-    await cleo.sees(trades[cleo], TradeState.CONFIRMED)
-    await eventually(lambda: cover(ben, trades[ben]).cosigned == ("w1",))
+    await cleo.wait_for_trade(trades[cleo], TradeState.CONFIRMED)
+    await eventually(lambda: quorum_status(ben, trades[ben]).cosigned == ("w1",))
     maker(lane).world.heal()
     await ben.join(cleo)
     for one in (ben, cleo, *witnesses):
         await eventually(lambda one=one: one.participant.chains.is_frozen(liar.author))
         (evidence,) = one.participant.chains.reader.evidence(liar.author)
         assert prove_evidence(evidence) is not None
-    assert not cover(ben, trades[ben]).reached
-    assert "is forked" in cover(ben, trades[ben]).why
+    assert not quorum_status(ben, trades[ben]).reached
+    assert "is forked" in quorum_status(ben, trades[ben]).why
     assert not ben.trade(trades[ben]).confirms
 
 
 async def test_two_conflicting_checkpoints_of_the_same_size_give_the_witness_a_fork_proof(
     lane: Street,
 ) -> None:
-    liar, carl = await lane.settle("liar", "carl")
+    liar, carl = await lane.start_connected("liar", "carl")
     await liar.list()
     await eventually(lambda: carl.participant.chains.head_seq(liar.author) == 2)
     rows = carl.participant.chains.reader.tree(liar.author)
@@ -120,7 +122,7 @@ async def test_two_conflicting_checkpoints_of_the_same_size_give_the_witness_a_f
 async def test_a_witness_does_not_cosign_a_tree_that_does_not_match_its_stored_chain(
     lane: Street,
 ) -> None:
-    liar, carl = await lane.settle("liar", "carl")
+    liar, carl = await lane.start_connected("liar", "carl")
     await eventually(lambda: carl.participant.chains.head_seq(liar.author) == 1)
     lie = sign_checkpoint(liar.key, 1, bytes(32))
     assert await request_cosignature(liar, carl, AddCheckpoint(0, (), lie)) == Refuse(
@@ -141,7 +143,7 @@ async def test_a_witness_does_not_cosign_a_tree_that_does_not_match_its_stored_c
 async def test_a_witness_does_not_cosign_a_smaller_tree_than_before(
     lane: Street,
 ) -> None:
-    ann, carl = await lane.settle("ann", "carl")
+    ann, carl = await lane.start_connected("ann", "carl")
     await ann.list()
     await ann.list(name="Another")
     await eventually(lambda: carl.participant.chains.head_seq(ann.author) == 3)
@@ -162,7 +164,7 @@ async def test_a_witness_does_not_cosign_a_smaller_tree_than_before(
 async def test_a_witness_killed_before_responding_refuses_a_conflicting_checkpoint_after_restart(
     lane: Street,
 ) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     ben.policy = policy(1, carl)
     chains = carl.participant.chains
     swap = chains.swap_witnessed
@@ -174,8 +176,8 @@ async def test_a_witness_killed_before_responding_refuses_a_conflicting_checkpoi
         raise AssertionError
 
     chains.swap_witnessed = swap_and_die  # type: ignore[method-assign]  # injects the crash
-    trade = await reserved(ann, ben)
-    await carl.gone.wait()
+    trade = await reserved_trade(ann, ben)
+    await carl.stopped.wait()
     stored = carl.store.witnessed(origin_of(ann.author))
     assert stored.size >= 3
     assert not ben.trade(trade).confirms
@@ -188,15 +190,15 @@ async def test_a_witness_killed_before_responding_refuses_a_conflicting_checkpoi
 
 
 async def test_a_witness_keeps_cosigning_a_growing_chain_after_a_restart(lane: Street) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     ben.policy = policy(1, carl)
     await eventually(lambda: carl.participant.chains.head_seq(ann.author) == 1)
     rows = carl.participant.chains.reader.tree(ann.author)
     signed = sign_checkpoint(ann.key, 1, root_at(rows, 1))
     await carl.participant.own_witness.add(AddCheckpoint(0, (), signed))
     await carl.restart(ann, ben)
-    trade = await reserved(ann, ben)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    trade = await reserved_trade(ann, ben)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     assert carl.store.witnessed(origin_of(ann.author)).size >= 3
 
 
@@ -277,7 +279,7 @@ async def test_a_buyer_with_only_malicious_peers_gets_no_quorum_and_does_not_con
     # Shorten the timeout for the peer that never responds.
     monkeypatch.setattr("passby.node.network.rpc.ASK_WITHIN_S", 0.5)
     carl = await lane.open("carl")
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     ben.policy = policy(1, carl)
     answers = {
         "garbage": garbage,
@@ -291,7 +293,7 @@ async def test_a_buyer_with_only_malicious_peers_gets_no_quorum_and_does_not_con
     for name, answer in answers.items():
         network = await sybil(lane, name, carl, answer)
         await ben.network.connect(network.addresses()[0])
-    trade = await reserved(ann, ben)
+    trade = await reserved_trade(ann, ben)
     await eventually(lambda: ann.author in ben.participant.quorum._notes)
     found = ben.participant.trading.trade_service.trade(trade)
     shown = await ben.participant.quorum.renew(found, 0)
@@ -300,16 +302,16 @@ async def test_a_buyer_with_only_malicious_peers_gets_no_quorum_and_does_not_con
     assert not ben.trade(trade).confirms
     # Peers that claim an honest witness's key do not keep the buyer from reaching that witness.
     await carl.join(ann, ben)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
 
 
 @pytest.mark.parametrize("is_true", [True, False])
 async def test_a_witness_refusal_freezes_the_sellers_chain_only_if_its_fork_proof_is_valid(
     lane: Street, is_true: bool
 ) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
-    trade = await reserved(ann, ben)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
+    trade = await reserved_trade(ann, ben)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     ben.policy = policy(1, carl)
     await carl.stop()
     key = ann.key if is_true else SigningKey(b"\x09" * 32)
@@ -336,10 +338,10 @@ async def test_a_witness_refusal_freezes_the_sellers_chain_only_if_its_fork_proo
 async def test_the_witness_check_before_payment_fails_with_no_quorum_if_the_witness_is_unreachable(
     lane: Street,
 ) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     ben.policy = policy(1, carl)
-    trade = await reserved(ann, ben)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    trade = await reserved_trade(ann, ben)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     maker(lane).world.partition([["carl"]])
     lane.pass_time(10 * MINUTE_MS, ann, ben, carl)
     with pytest.raises(NoQuorumError, match=r"No quorum: 0 of 1 .* missing: carl") as refused:
@@ -351,7 +353,7 @@ async def test_the_witness_check_before_payment_fails_with_no_quorum_if_the_witn
 async def test_a_cosigned_checkpoint_older_than_the_reservation_does_not_count_for_the_quorum(
     lane: Street,
 ) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     ben.policy = policy(1, carl)
     await eventually(lambda: carl.participant.chains.head_seq(ann.author) == 1)
     signed = sign_checkpoint(
@@ -374,7 +376,7 @@ async def test_a_cosigned_checkpoint_older_than_the_reservation_does_not_count_f
     network.handle(CHECKPOINT_PROTOCOL, serve_old_checkpoint)
     await ben.network.connect(network.addresses()[0])
     await ben.participant.chains.keep_checkpoint(old)
-    trade = await reserved(ann, ben)
+    trade = await reserved_trade(ann, ben)
     await eventually(lambda: ann.author in ben.participant.quorum._notes)
     shown = await ben.participant.quorum.renew(
         ben.participant.trading.trade_service.trade(trade), 0
@@ -387,9 +389,9 @@ async def test_a_cosigned_checkpoint_older_than_the_reservation_does_not_count_f
 async def test_invalid_cosignatures_on_a_checkpoint_do_not_invalidate_the_valid_ones(
     lane: Street,
 ) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
-    trade = await reserved(ann, ben)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
+    trade = await reserved_trade(ann, ben)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     ben.policy = policy(1, carl)
     quorum = ben.participant.quorum
     vouched = await quorum.renew(ben.participant.trading.trade_service.trade(trade), 0)
@@ -403,7 +405,7 @@ async def test_invalid_cosignatures_on_a_checkpoint_do_not_invalidate_the_valid_
     forger.verifier = verifier
     spoiled = note.with_lines((forger.cosign(note.note.text, at_s + 9),))
     quorum._store_checkpoint(ann.author, spoiled)
-    assert cover(ben, trade).cosigned == ("carl",)
+    assert quorum_status(ben, trade).cosigned == ("carl",)
 
 
 # --- floods -------------------------------------------------------------------------------
@@ -413,7 +415,7 @@ async def test_invalid_cosignatures_on_a_checkpoint_do_not_invalidate_the_valid_
 async def test_a_peer_that_floods_a_witness_is_rate_limited_and_others_are_served(
     lane: Street,
 ) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     ben.policy = policy(1, carl)
     await eventually(lambda: carl.participant.chains.head_seq(ann.author) == 1)
     mallory = maker(lane).world.node("mallory")
@@ -437,14 +439,14 @@ async def test_a_peer_that_floods_a_witness_is_rate_limited_and_others_are_serve
         put_off = [reply for reply in replies if reply == Refuse(WitnessRefusal.BUSY)]
         assert len(replies) - len(put_off) >= WITNESS_PEER_BURST
         assert len(put_off) >= WITNESS_PEER_BURST
-        trade = await reserved(ann, ben)
-        await ben.sees(trade, TradeState.CONFIRMED)
+        trade = await reserved_trade(ann, ben)
+        await ben.wait_for_trade(trade, TradeState.CONFIRMED)
 
 
 async def test_a_peer_that_opens_many_idle_request_streams_does_not_block_the_witness(
     lane: Street,
 ) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     ben.policy = policy(1, carl)
     mallory = maker(lane).world.node("mallory")
     async with mallory.run():
@@ -454,12 +456,12 @@ async def test_a_peer_that_opens_many_idle_request_streams_does_not_block_the_wi
         ]
         for stream in streams[-10:]:
             assert parse_reply(await read_framed(stream, 100)) == Refuse(WitnessRefusal.BUSY)
-        trade = await reserved(ann, ben)
-        await ben.sees(trade, TradeState.CONFIRMED)
+        trade = await reserved_trade(ann, ben)
+        await ben.wait_for_trade(trade, TradeState.CONFIRMED)
 
 
 async def test_an_oversized_request_is_not_read(lane: Street) -> None:
-    (carl,) = await lane.settle("carl")
+    (carl,) = await lane.start_connected("carl")
     mallory = maker(lane).world.node("mallory")
     async with mallory.run():
         await mallory.connect(carl.network.addresses()[0])

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from hashlib import sha256
 
 import trio
-from tests.node.networks import Ear, echo, eventually
+from tests.node.networks import RecordingValidator, echo, eventually
 
 from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.network.interface import PeerId, Stream
@@ -28,7 +28,7 @@ class Village:
     victim: Libp2pNetwork
     honest: Libp2pNetwork
     attacker: Libp2pNetwork
-    heard: Ear
+    heard: RecordingValidator
     """Records the messages that reached the victim's gossip validator."""
     news: int = 0
 
@@ -39,7 +39,7 @@ class Village:
     def score(self, peer: PeerId) -> float:
         return self.victim._standing.score(peer, trio.current_time())
 
-    async def lives_on(self) -> None:
+    async def assert_healthy(self) -> None:
         """Assert that gossip and streams still work between the victim and the honest peer."""
         assert self.honest.peer_id in self.victim.peers()
         self.news += 1
@@ -70,7 +70,7 @@ def varint(number: int) -> bytes:
 @asynccontextmanager
 async def village() -> AsyncIterator[Village]:
     victim, honest, attacker = (new_network(name) for name in ("victim", "honest", "attacker"))
-    heard = Ear()
+    heard = RecordingValidator()
     victim.on_gossip(heard)
     victim.handle(ECHO, echo)
     async with victim.run(), honest.run(), attacker.run():
@@ -80,6 +80,6 @@ async def village() -> AsyncIterator[Village]:
             await network.connect(victim.addresses()[0])
         await eventually(lambda: len(victim.peers()) == 2)
         here = Village(victim, honest, attacker, heard)
-        await here.lives_on()
+        await here.assert_healthy()
         yield here
-        await here.lives_on()
+        await here.assert_healthy()

@@ -12,8 +12,8 @@ import pytest
 from playwright.sync_api import Browser
 from tests.browser.axe import run_axe
 from tests.browser.full_home import full_home
-from tests.browser.street import browsing
-from tests.node.web.every_state import commute
+from tests.browser.street import open_web_ui
+from tests.node.web.every_state import add_commute
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
@@ -88,7 +88,7 @@ def measured(
 def routes_and_refills(street: list[LocalNode]) -> None:
     """Give Anna a route with pickups, a product that she makes, and a refill offer from Bo."""
     anna, bo = street
-    commute(anna, bo)
+    add_commute(anna, bo)
     for home in street:
         product = {"name": "Screen wash", "batch": "W1"}
         mint = home.post("/v1/mints", {"product": product, "first": "1", "last": "2"})
@@ -151,7 +151,7 @@ def test_no_screen_has_an_accessibility_violation_or_overflows_horizontally(
 ) -> None:
     """Run axe-core at only one width per theme, because it takes a second per screen."""
     faults: list[Any] = []
-    with browsing(browser, street[0], color_scheme=theme) as page:
+    with open_web_ui(browser, street[0], color_scheme=theme) as page:
         home = page.url.rstrip("/")
         for path in screens(street[0]):
             page.goto(home + path)
@@ -170,7 +170,7 @@ def test_screens_stay_accessible_and_fit_with_many_listings_and_unusual_names(
     browser: Browser, tmp_path: Path
 ) -> None:
     faults: list[Any] = []
-    with full_home(tmp_path) as anna, browsing(browser, anna, color_scheme="dark") as page:
+    with full_home(tmp_path) as anna, open_web_ui(browser, anna, color_scheme="dark") as page:
         home = page.url.rstrip("/")
         for path in screens(anna, FULL):
             page.goto(home + path)
@@ -190,7 +190,7 @@ def test_a_right_to_left_pseudolocale_with_longer_text_breaks_no_screen(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     faults: list[Any] = []
-    with browsing(browser, street[0], locale="qps") as page:
+    with open_web_ui(browser, street[0], locale="qps") as page:
         home = page.url.rstrip("/")
         for path in screens(street[0]):
             page.goto(home + path)
@@ -206,7 +206,7 @@ def test_the_poster_fits_one_printed_page_whatever_listings_it_shows(
 ) -> None:
     price = {"minor": 350, "per_amount": 1, "currency": "EUR"}
     lot = {"side": "offer", "unit": "H87", "amount": 1, "price": price}
-    with browsing(browser, street[1], color_scheme="dark") as page:
+    with open_web_ui(browser, street[1], color_scheme="dark") as page:
         home = page.url.rstrip("/")
         for more in (0, 3, 3, 30):
             names = [f"Fur-lined coat for tall people, worn once, number {n}" for n in range(more)]

@@ -21,9 +21,9 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from PIL import Image
 from playwright.sync_api import Page, Playwright, expect, sync_playwright
 from tests.browser.browser_push import SUBSCRIBE
-from tests.browser.browser_settings import PHONE, is_sound
+from tests.browser.browser_settings import PHONE, check_page
 from tests.browser.invited import offer
-from tests.browser.street import PATIENCE_MS, browsing, chromium
+from tests.browser.street import TIMEOUT_MS, chromium, open_web_ui
 from tests.node.features.guest_hosting.tunnel.community import (
     PUBLIC,
     Community,
@@ -61,23 +61,23 @@ def _set_up_at_home(playwright: Playwright, world: Community, folder: Path) -> s
     command = shlex.join(world.house.machine.command(str(program)))
     launcher.write_text(f'#!/bin/sh\nexec {command} "$@"\n')
     launcher.chmod(0o700)
-    expect.set_options(timeout=PATIENCE_MS)
+    expect.set_options(timeout=TIMEOUT_MS)
     with (
         playwright.chromium.launch(executable_path=launcher, args=["--disable-gpu"]) as browser,
-        browsing(browser, world.bo, **PHONE) as page,
+        open_web_ui(browser, world.bo, **PHONE) as page,
     ):
         page.goto(f"{page.url}node/phone")
-        is_sound(page, "away-phone")
+        check_page(page, "away-phone")
         page.get_by_role("link", name="Use away from home").click()
         expect(page.get_by_text("They could also impersonate your site")).to_be_visible()
-        is_sound(page, "away-form")
+        check_page(page, "away-form")
         page.get_by_label("I agree to the certificate authority's terms").check()
         page.get_by_role("button", name="Show QR code").click()
         code = page.get_by_role("img", name="QR code for signing in")
         expect(code).to_be_visible()
         page.goto(page.url)
         expect(page.get_by_role("heading", name="Connected through Ada")).to_be_visible()
-        is_sound(page, "away-ready")
+        check_page(page, "away-ready")
         page.get_by_role("button", name="Turn off").click()
         page.get_by_label("I agree to the certificate authority's terms").check()
         page.get_by_role("button", name="Show QR code").click()
@@ -93,7 +93,7 @@ def _approve_cleo(page: Page, world: Community) -> None:
     world.cleo.wait_for_tunnel("pending")
     page.goto(f"{page.url}node")
     page.get_by_role("link", name="Addresses for members Needs attention").click()
-    is_sound(page, "away-members")
+    check_page(page, "away-members")
     page.get_by_role("button", name="Approve").click()
     world.cleo.wait_for_tunnel("ready")
     page.get_by_role("button", name="Turn off").click()
@@ -180,10 +180,10 @@ def test_a_phone_away_from_home_requests_an_item_and_shows_the_pickup_code_offli
             f"--ignore-certificate-errors-spki-list={base64.b64encode(digest.digest()).decode()}"
         )
         with chromium(playwright, trust, notifications=True) as browser:
-            with browsing(browser, ada, **PHONE) as operator:
+            with open_web_ui(browser, ada, **PHONE) as operator:
                 _approve_cleo(operator, world)
             context = browser.new_context(**PHONE, locale="en-GB", permissions=["notifications"])
-            context.set_default_timeout(PATIENCE_MS)
+            context.set_default_timeout(TIMEOUT_MS)
             phone = context.new_page()
             phone.goto(link)
             expect(phone).to_have_url(f"{origin}/")
@@ -191,7 +191,7 @@ def test_a_phone_away_from_home_requests_an_item_and_shows_the_pickup_code_offli
             _visit_sibling(phone, world)
 
             phone.goto(origin + path)
-            is_sound(phone, "away-pickup")
+            check_page(phone, "away-pickup")
             phone.get_by_role("button", name="Request for").first.click()
             expect(phone).to_have_url(re.compile(f"^{origin}/trade/"))
             wait_for("the request", lambda: ada.get("/v1/trades")["trades"])
@@ -206,4 +206,4 @@ def test_a_phone_away_from_home_requests_an_item_and_shows_the_pickup_code_offli
             expect(phone.locator("meta[name=passby-session][data-saved]")).to_be_attached()
             for word in words:
                 expect(phone.locator("main")).to_contain_text(word)
-            is_sound(phone, "away-offline")
+            check_page(phone, "away-offline")

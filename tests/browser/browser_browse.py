@@ -9,9 +9,9 @@ from pathlib import Path
 from urllib.parse import urljoin
 
 from playwright.sync_api import Browser, expect
-from tests.browser.browser_search import look_at
+from tests.browser.browser_search import check_page
 from tests.browser.invited import PHONE, offer
-from tests.browser.street import browsing, neighbours
+from tests.browser.street import connected_nodes, open_web_ui
 
 from passby.node.lab.demo.local_cluster import LocalNode
 
@@ -21,10 +21,10 @@ TABS = ["Home", "Search", "Add", "Inbox", "Profile"]
 def test_a_user_without_neighbours_is_welcomed_and_sees_no_error(
     browser: Browser, tmp_path: Path
 ) -> None:
-    with neighbours(tmp_path, "Anna") as (anna,), browsing(browser, anna, **PHONE) as page:
+    with connected_nodes(tmp_path, "Anna") as (anna,), open_web_ui(browser, anna, **PHONE) as page:
         expect(page.get_by_role("heading", level=1)).to_have_text("Welcome to passby")
         expect(page.get_by_role("link", name="Add a listing")).to_be_in_viewport()
-        look_at(page, "home-alone")
+        check_page(page, "home-alone")
         page.get_by_role("link", name="Search", exact=True).click()
         expect(page.get_by_text("No neighbours found yet.")).to_be_visible()
         expect(page.locator(".state .bar")).to_have_count(0)
@@ -41,13 +41,13 @@ def test_search_results_opened_from_the_home_page_can_be_sorted_and_filtered(
     offer(anna, "Ladder", 99_900, side="request")
     per_kg = {"minor": 200, "per_amount": 1000, "currency": "EUR"}
     bo.wait_for_offer(offer(anna, "Apples", unit="GRM", amount=10_000, price=per_kg))
-    with browsing(browser, bo, **PHONE) as page:
+    with open_web_ui(browser, bo, **PHONE) as page:
         box, names = page.get_by_role("searchbox"), page.locator("#things h3")
         expect(box).to_be_in_viewport()
         expect(page.locator(".shelf li", has_text="Apples")).to_be_in_viewport()
         expect(page.locator(".shelf li", has_text="Apples")).to_contain_text("€2 / kg")
         expect(page.locator(".shelf li", has_text="Cargo")).to_contain_text("Free to borrow")
-        look_at(page, "home")
+        check_page(page, "home")
         box.fill("fiets")
         box.press("Enter")
         page.wait_for_load_state()
@@ -58,12 +58,12 @@ def test_search_results_opened_from_the_home_page_can_be_sorted_and_filtered(
         page.get_by_role("radio", name="For sale").check()
         page.get_by_label("Sort by").select_option("Price: high to low")
         expect(names).to_have_text(["Racing bike", "Children's bike"])
-        look_at(page, "search")
+        check_page(page, "search")
         page.locator(".filters summary").click()
         page.get_by_label("Max. price").fill("50")
         page.get_by_label("Max. price").blur()
         expect(names).to_have_text(["Children's bike"])
-        look_at(page, "search-filters")
+        check_page(page, "search-filters")
         page.get_by_label("Category").select_option("Furniture")
         expect(page.get_by_text("No listings match your search.")).to_be_visible()
         page.get_by_role("link", name="Clear filters").click()
@@ -75,7 +75,7 @@ def test_search_results_opened_from_the_home_page_can_be_sorted_and_filtered(
         page.get_by_role("link", name="Map", exact=True).click()
         expect(page.locator("#map")).to_be_in_viewport()
         expect(page.locator("#things")).to_be_hidden()
-        look_at(page, "search-map")
+        check_page(page, "search-map")
         page.get_by_role("link", name="List", exact=True).click()
         names.get_by_role("link").click()
         expect(page.locator(".back")).to_be_visible()
@@ -97,14 +97,14 @@ def test_own_listings_items_and_search_alerts_each_have_their_own_page(
 ) -> None:
     anna, _bo = street
     offer(anna, "Kettle")
-    with browsing(browser, anna, **PHONE) as page:
+    with open_web_ui(browser, anna, **PHONE) as page:
         page.goto(urljoin(page.url, "/things"))
         expect(page.get_by_role("link", name="Kettle")).to_be_visible()
         expect(page.locator(".back")).to_have_text("Profile")
-        look_at(page, "my-listings")
+        check_page(page, "my-listings")
         page.get_by_role("link", name="My items").click()
         expect(page.locator("#garage")).to_be_visible()
-        look_at(page, "my-items")
+        check_page(page, "my-items")
         page.goto(urljoin(page.url, "/things#garage"))
         expect(page.locator("section#garage")).to_be_in_viewport()
         page.get_by_role("link", name="Alerts").click()
@@ -112,9 +112,9 @@ def test_own_listings_items_and_search_alerts_each_have_their_own_page(
         page.get_by_label("What are you looking for?").fill("trumpet")
         page.locator("summary", has_text="End date").click()
         expect(page.get_by_label("End date")).to_have_attribute("type", "date")
-        look_at(page, "create-alert")
+        check_page(page, "create-alert")
         page.get_by_role("button", name="Start looking").click()
         expect(page.locator("li", has_text="Trumpet")).to_contain_text("No matches yet")
-        look_at(page, "alerts")
+        check_page(page, "alerts")
         page.get_by_role("button", name="Delete alert").click()
         expect(page.get_by_text("No alerts yet.")).to_be_visible()

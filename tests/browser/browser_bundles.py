@@ -4,17 +4,17 @@ import re
 
 import pytest
 from playwright.sync_api import expect
-from tests.browser.browser_terms import PHONE, Person, _listed
-from tests.browser.street import browsing, neighbours
-from tests.node.web.every_state import do
+from tests.browser.browser_terms import PHONE, Person, publish_listing
+from tests.browser.street import connected_nodes, open_web_ui
+from tests.node.web.every_state import take_step
 
 
 @pytest.fixture(scope="module")
 def people(browser, tmp_path_factory):
     with (
-        neighbours(tmp_path_factory.mktemp("n"), "Anna", "Bo", "Cleo") as (anna, bo, cleo),
-        browsing(browser, cleo, **PHONE) as cleos,
-        browsing(browser, bo, **PHONE) as bos,
+        connected_nodes(tmp_path_factory.mktemp("n"), "Anna", "Bo", "Cleo") as (anna, bo, cleo),
+        open_web_ui(browser, cleo, **PHONE) as cleos,
+        open_web_ui(browser, bo, **PHONE) as bos,
     ):
         cleo.post("/v1/settings", {"key": "place", "value": "1 Canal Street"})
         yield Person(cleo, cleos), Person(bo, bos), anna
@@ -22,9 +22,9 @@ def people(browser, tmp_path_factory):
 
 def test_both_parties_see_every_item_and_the_total_until_the_trade_is_complete(people):
     cleo, bo, _ = people
-    book = _listed(cleo, bo, "Dune", 400, amount=1)
-    _listed(cleo, bo, "Plum jam", 300, amount=5)
-    _listed(cleo, bo, "Ladder", 0, amount=1, lent_s=86_400)
+    book = publish_listing(cleo, bo, "Dune", 400, amount=1)
+    publish_listing(cleo, bo, "Plum jam", 300, amount=5)
+    publish_listing(cleo, bo, "Ladder", 0, amount=1, lent_s=86_400)
     bo.open(f"/thing/{book}")
     bo.check_page()
     bo.press("Add more items from Cleo", "link")
@@ -44,8 +44,8 @@ def test_both_parties_see_every_item_and_the_total_until_the_trade_is_complete(p
     for person, paths in ((cleo, "/ /notifications /trades /messages"), (bo, "/trades /messages")):
         for path in paths.split():
             person.open(path)
-            person.sees("Dune + 2 × Plum jam")
-            person.sees("€10 in total")
+            person.expect_text("Dune + 2 × Plum jam")
+            person.expect_text("€10 in total")
             person.check_page()
         expect(person.page.locator(".conversations li")).to_have_count(1)
     for person in (cleo, bo):
@@ -53,16 +53,16 @@ def test_both_parties_see_every_item_and_the_total_until_the_trade_is_complete(p
         expect(person.page.get_by_role("table")).to_contain_text(table)
         person.check_page()
     cleo.press("Accept")
-    bo.sees("Show Cleo your pickup code")
-    bo.sees("1 Canal Street")
+    bo.expect_text("Show Cleo your pickup code")
+    bo.expect_text("1 Canal Street")
     bo.check_page()
     bo.open(f"/trade/{trade}/pickup")
     for line in ("Dune · €4", "2 × Plum jam · €6", "€10"):
-        bo.sees(line)
+        bo.expect_text(line)
     bo.open(f"/trade/{trade}")
-    do(cleo.node, bo.node, trade, "handover")
+    take_step(cleo.node, bo.node, trade, "handover")
     bo.press("Everything is OK")
-    cleo.sees("Bo owes you €10")
+    cleo.expect_text("Bo owes you €10")
     cleo.press("Confirm payment")
     for person in (cleo, bo):
         expect(person.page.locator(".title")).to_contain_text("Completed")
@@ -70,30 +70,30 @@ def test_both_parties_see_every_item_and_the_total_until_the_trade_is_complete(p
 
 def test_a_buyer_of_several_items_sees_which_one_went_to_someone_else_and_requests_the_rest(people):
     cleo, bo, anna = people
-    lots = [_listed(cleo, bo, name, 500, amount=1) for name in ("Vase", "Mirror", "Rug")]
+    lots = [publish_listing(cleo, bo, name, 500, amount=1) for name in ("Vase", "Mirror", "Rug")]
     bo.open(f"/person/{cleo.node.get('/v1/id')['author']}")
     bo.check_page()
     bo.press("Request several items", "link")
     bo.press("Review request")
-    bo.sees("Choose at least one item.")
+    bo.expect_text("Choose at least one item.")
     for name in ("Vase", "Mirror", "Rug"):
         bo.page.get_by_role("checkbox", name=name).check()
     bo.press("Review request")
     bo.press("Send request · €15")
     first = bo.trade
     anna.wait_for_offer(lots[1])
-    do(cleo.node, anna, anna.post("/v1/trades", {"lot": lots[1]})["id"], "accept")
+    take_step(cleo.node, anna, anna.post("/v1/trades", {"lot": lots[1]})["id"], "accept")
     cleo.node.wait_for_trade(first)
     cleo.open(f"/trade/{first}")
     for person in (cleo, bo):
-        person.sees("“Mirror” has gone to somebody else.")
-        person.sees("can only be accepted as a whole")
+        person.expect_text("“Mirror” has gone to somebody else.")
+        person.expect_text("can only be accepted as a whole")
         person.check_page()
     bo.press("Request the available items", "link")
-    bo.sees("“Mirror” is no longer available.")
+    bo.expect_text("“Mirror” is no longer available.")
     bo.check_page()
     bo.press("Review request")
-    bo.sees("This replaces your earlier request.")
+    bo.expect_text("This replaces your earlier request.")
     bo.press("Send request · €10")
     assert bo.trade != first
     assert {leg["name"] for leg in bo.node.get(f"/v1/trades/{bo.trade}")["legs"]} == {"Vase", "Rug"}

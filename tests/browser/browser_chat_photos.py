@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from playwright.sync_api import expect
 from tests.browser.browser_terms import Person, people
-from tests.node.web.every_state import listed, lot
+from tests.node.web.every_state import listing_body, publish_listings
 from tests.node.web.pages.test_chat_photos import camera_photo
 
 __all__ = ["people"]
@@ -35,7 +35,7 @@ def test_photos_can_be_sent_in_a_chat_before_and_after_the_item_is_requested(
     people: tuple[Person, Person],
 ) -> None:
     anna, bo = people
-    (listing,) = listed(anna.node, lot("Guitar"))
+    (listing,) = publish_listings(anna.node, listing_body("Guitar"))
     bo.node.wait_for_offer(listing)
     bo.open(f"/thing/{listing}")
     bo.page.locator("#question").fill("Any scratches?")
@@ -47,7 +47,7 @@ def test_photos_can_be_sent_in_a_chat_before_and_after_the_item_is_requested(
     send_photos(anna, 2, "Only this one")
     sees_photos(anna, "Your photo", 2)
     sees_photos(bo, "Photo from Anna", 2)  # the photos appear without a reload
-    bo.sees("Only this one")
+    bo.expect_text("Only this one")
 
     bo.press("Request item", "link")
     bo.press("Send request")

@@ -8,8 +8,8 @@ from urllib.parse import urljoin, urlsplit
 
 import pytest
 from playwright.sync_api import Browser, expect
-from tests.browser.street import browsing
-from tests.node.web.every_state import fill, neighbours
+from tests.browser.street import open_web_ui
+from tests.node.web.every_state import populate, unconnected_nodes
 from tests.node.web.read_page import route
 
 from passby.node.lab.demo.local_cluster import LocalNode
@@ -18,14 +18,14 @@ from passby.node.lab.demo.local_cluster import LocalNode
 @pytest.fixture(scope="module")
 def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalNode]:
     folder = tmp_path_factory.mktemp("c")
-    with neighbours(folder, "Anna", "Bo", "Cleo") as homes:
-        fill(homes, folder)
+    with unconnected_nodes(folder, "Anna", "Bo", "Cleo") as homes:
+        populate(homes, folder)
         yield homes[0]
 
 
 def test_no_script_fails_on_any_kind_of_page(browser: Browser, anna: LocalNode) -> None:
     opened: set[str] = set()
-    with browsing(browser, anna, locale="de-DE") as page:
+    with open_web_ui(browser, anna, locale="de-DE") as page:
         waiting = deque([page.url])
         while waiting:
             page.goto(waiting.popleft())
@@ -51,7 +51,7 @@ def test_a_form_error_is_shown_next_to_the_input(
         for one in anna.get("/v1/things")["things"]
         if (one["product"] or {}).get("name") == "Motoröl"
     ]
-    with browsing(browser, anna, java_script_enabled=has_scripts) as page:
+    with open_web_ui(browser, anna, java_script_enabled=has_scripts) as page:
         page.goto(urljoin(page.url, f"/at-home/{oil}"))
         page.get_by_text("Edit item").click()
         page.get_by_label("Tags").fill("winter, car")

@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, expect
 from tests.browser.browser_pictures import PHONE, capture, offer
-from tests.browser.street import browsing
+from tests.browser.street import open_web_ui
 
 from passby.node.lab.demo.demo_script import DemoGuard, Story
 from passby.node.lab.demo.founding_story import Cast, FoundingStory
@@ -44,7 +44,7 @@ def test_the_demo_driver_requests_an_offer_with_one_tap_and_gets_the_sellers_add
     story.save_route_and_search()
     story.show_notifications(story.list_leftover(bottle))
     sellers = ScriptedSellers(cast.driver, [cast.seller], narration.append)
-    with browsing(browser, cast.driver, viewport=PHONE) as page:
+    with open_web_ui(browser, cast.driver, viewport=PHONE) as page:
         request = page.get_by_role("button", name="Request for")
         expect(request).to_be_visible()
         capture(page, Path(os.environ.get("PICTURES", tmp_path)) / "on-your-way.png")

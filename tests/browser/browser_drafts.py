@@ -9,7 +9,7 @@ from urllib.parse import urljoin
 from PIL import Image
 from playwright.sync_api import Browser, FilePayload, Locator, Page, expect
 from tests.browser.browser_listing import PHONE, check
-from tests.browser.street import browsing, discard_draft, publish_listing, reload
+from tests.browser.street import discard_draft, open_web_ui, publish_listing, reload
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
@@ -66,7 +66,7 @@ def tap_tab(page: Page, name: str) -> None:
 def test_listing_draft_survives_navigation_and_validation_errors_until_it_is_published(
     browser: Browser, street: list[LocalNode]
 ) -> None:
-    with browsing(browser, street[0], **PHONE) as page:
+    with open_web_ui(browser, street[0], **PHONE) as page:
         tap_tab(page, "Add")
         add_photo(page, "red")
         add_photo(page, "blue")
@@ -107,7 +107,7 @@ def test_listing_draft_survives_navigation_and_validation_errors_until_it_is_pub
 def test_draft_of_a_prefilled_form_is_restored_and_can_be_discarded(
     browser: Browser, street: list[LocalNode]
 ) -> None:
-    with browsing(browser, street[0], **PHONE) as page:
+    with open_web_ui(browser, street[0], **PHONE) as page:
         go(page, "/offer?way=wanted&what=ladder")
         page.get_by_label("Description").fill("Three metres or more")
         go(page, "/offer?what=kettle")
@@ -123,7 +123,7 @@ def test_draft_of_a_prefilled_form_is_restored_and_can_be_discarded(
 def test_the_form_for_a_wanted_listing_keeps_its_draft(
     browser: Browser, street: list[LocalNode]
 ) -> None:
-    with browsing(browser, street[0], **PHONE) as page:
+    with open_web_ui(browser, street[0], **PHONE) as page:
         go(page, "/look")
         page.get_by_label("What are you looking for?").fill("a wheelbarrow")
         page.locator("summary", has_text="Budget").tap()
@@ -141,7 +141,7 @@ def test_saving_a_restored_draft_of_a_listing_edit_keeps_a_quantity_changed_in_t
     browser: Browser, street: list[LocalNode]
 ) -> None:
     lot = offer(street[0], "Jam jars", amount=5)
-    with browsing(browser, street[0], **PHONE) as page:
+    with open_web_ui(browser, street[0], **PHONE) as page:
         go(page, f"/thing/{lot}/edit")
         page.get_by_label("Description").fill("With lids")
         expect(page.locator("#preview")).to_contain_text("With lids")
@@ -160,7 +160,7 @@ def test_unsent_message_stays_with_its_listing_until_it_is_sent(
 ) -> None:
     tent, stove = offer(street[1], "Tent"), offer(street[1], "Stove")
     wait_for("the listings", lambda: street[0].get("/v1/book", text="stove")["lots"])
-    with browsing(browser, street[0], **PHONE) as page:
+    with open_web_ui(browser, street[0], **PHONE) as page:
         message = page.get_by_label("Message Bo")
         go(page, f"/thing/{tent}")
         message.fill("Is it dry?")
@@ -202,7 +202,7 @@ def test_signing_out_deletes_drafts_even_if_another_tab_is_open(
 def test_photos_are_added_one_by_one_reordered_and_removed(
     browser: Browser, street: list[LocalNode]
 ) -> None:
-    with browsing(browser, street[0], **PHONE) as page:
+    with open_web_ui(browser, street[0], **PHONE) as page:
         go(page, "/offer")
         for colour in (*COLOURS, "white"):
             add_photo(page, colour)
@@ -242,7 +242,7 @@ def test_condition_filter_and_sort_order_are_kept_after_returning_from_a_search_
     offer(street[1], "Green lamp", 200, grade="satisfactory")
     offer(street[1], "Blue lamp", 300, grade="good")
     wait_for("the listings", lambda: len(street[0].get("/v1/book", text="lamp")["lots"]) == 3)
-    with browsing(browser, street[0], **PHONE) as page:
+    with open_web_ui(browser, street[0], **PHONE) as page:
         results = page.locator("#things h3")
         go(page, "/near?q=lamp")
         page.get_by_label("Sort by").select_option(label="Price: high to low")

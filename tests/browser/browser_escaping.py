@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from playwright.sync_api import Browser, expect
-from tests.browser.street import browsing
+from tests.browser.street import open_web_ui
 
 from passby.node.lab.demo.local_cluster import LocalNode
 
@@ -27,7 +27,7 @@ def test_html_markup_in_an_offer_is_shown_as_plain_text_on_every_page(
     trade = bo.post("/v1/trades", {"lot": listed["id"], "text": MARKUP})["id"]
     anna.wait_for_trade(trade)
     for home in (anna, bo):
-        with browsing(browser, home) as page:
+        with open_web_ui(browser, home) as page:
             start = page.url
             said: list[str] = []
             page.on("dialog", lambda dialog, said=said: said.append(dialog.message))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import date, timedelta
 
 from playwright.sync_api import Browser, expect
-from tests.browser.street import browsing
+from tests.browser.street import open_web_ui
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
@@ -16,7 +16,7 @@ def test_expiring_goods_are_published_at_the_suggested_falling_price(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street
-    with browsing(browser, anna, viewport={"width": 390, "height": 844}) as page:
+    with open_web_ui(browser, anna, viewport={"width": 390, "height": 844}) as page:
         page.goto("/".join(page.url.split("/")[:3]) + "/offer")
         page.get_by_label("Quick fill").fill(SENTENCE)
         page.get_by_role("button", name="946 ml").click()

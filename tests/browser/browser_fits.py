@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from playwright.sync_api import Browser, expect
-from tests.browser.browser_trade import Hand
-from tests.browser.street import browsing
+from tests.browser.browser_trade import PageDriver
+from tests.browser.street import open_web_ui
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
@@ -16,10 +16,10 @@ def test_a_user_who_adds_her_car_is_notified_of_a_matching_offer_and_can_turn_th
 ) -> None:
     anna_home, bo_home = street
     with (
-        browsing(browser, anna_home, **PHONE) as anna_page,
-        browsing(browser, bo_home, **PHONE) as bo_page,
+        open_web_ui(browser, anna_home, **PHONE) as anna_page,
+        open_web_ui(browser, bo_home, **PHONE) as bo_page,
     ):
-        anna, bo = Hand(anna_page, by_keys=False), Hand(bo_page, by_keys=False)
+        anna, bo = PageDriver(anna_page, by_keys=False), PageDriver(bo_page, by_keys=False)
         anna.press("link", "Profile")
         anna.press("link", "My items")
         anna.write("Make and model", "Volvo V70 2012")

@@ -14,8 +14,8 @@ from typing import Final
 
 import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
-from tests.browser.browser_trade import Hand
-from tests.browser.street import browsing, publish_listing
+from tests.browser.browser_trade import PageDriver
+from tests.browser.street import open_web_ui, publish_listing
 from tests.environment import local_hour
 from tests.node.founding_story import (
     ADDRESS,
@@ -34,7 +34,7 @@ WIDTH: Final = 390
 FLUID: Final = "DOT 5.1 brake fluid"
 
 
-class Phone(Hand):
+class Phone(PageDriver):
     """One user's web app. Every page on which something is tapped must fit the screen."""
 
     def __init__(self, page: Page, node: LocalNode) -> None:
@@ -80,7 +80,7 @@ def phones(browser: Browser, tmp_path: Path) -> Iterator[list[Phone]]:
     # The price starts to fall at midnight, and a pickup after that would be requested with a bid.
     with local_hour(12), running_cast(tmp_path) as cast, ExitStack() as stack:
         yield [
-            Phone(stack.enter_context(browsing(browser, node, viewport=viewport)), node)
+            Phone(stack.enter_context(open_web_ui(browser, node, viewport=viewport)), node)
             for node in cast
         ]
 

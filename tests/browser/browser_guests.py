@@ -16,7 +16,7 @@ from urllib.parse import urljoin
 import pytest
 from mnemonic import Mnemonic
 from playwright.sync_api import Browser, Page, Request, expect
-from tests.browser.street import PATIENCE_MS, browsing, publish_listing, reload
+from tests.browser.street import TIMEOUT_MS, open_web_ui, publish_listing, reload
 from tests.node.features.guest_hosting.conftest import Operator
 from tests.node.web.browsers import CELL
 
@@ -95,7 +95,7 @@ def bo(
 def phone(browser: Browser) -> Iterator[tuple[Page, list[Request]]]:
     """Yield a phone's page and a list of all the requests that it sends."""
     context = browser.new_context(**PHONE)
-    context.set_default_timeout(PATIENCE_MS)
+    context.set_default_timeout(TIMEOUT_MS)
     sent: list[Request] = []
     context.on("request", sent.append)
     page = context.new_page()
@@ -189,7 +189,7 @@ def test_a_guest_trades_in_the_browser_with_a_neighbour_on_another_node(
     browser: Browser, hosts: tuple[Operator, Operator], bo: LocalNode
 ) -> None:
     ada, _ = hosts
-    with phone(browser) as (page, sent), browsing(browser, bo) as bos:
+    with phone(browser) as (page, sent), open_web_ui(browser, bo) as bos:
         words = move_in(page, ada.command("add", "Marta", "--anyway")["link"])
         expect(page.get_by_text("You haven't saved your recovery phrase yet.")).to_be_visible()
         offer(page, "Rocking horse")
@@ -322,7 +322,7 @@ def test_every_guest_continues_an_open_trade_on_a_new_host_when_the_old_one_is_g
         gone.wait_until_open()
         open_ones.callback(gone.stop)
         gone.post("/v1/join", {"address": eva.get("/v1/invite")["link"]})
-        bos = open_ones.enter_context(browsing(browser, bo))
+        bos = open_ones.enter_context(open_web_ui(browser, bo))
         later, sent = open_ones.enter_context(phone(browser))
         second, _ = open_ones.enter_context(phone(browser))
         for name, thing in THINGS.items():
@@ -425,7 +425,7 @@ def test_a_device_revocation_that_the_host_withholds_takes_effect_through_anothe
     browser: Browser, hosts: tuple[Operator, Operator], bo: LocalNode
 ) -> None:
     ada, eva = hosts
-    with phone(browser) as (page, sent), browsing(browser, bo) as bos:
+    with phone(browser) as (page, sent), open_web_ui(browser, bo) as bos:
         words = move_in(
             page, ada.command("add", "Kim", "--anyway")["link"], "I’ve written them down"
         )

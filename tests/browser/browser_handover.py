@@ -15,8 +15,8 @@ import zxingcpp
 from PIL import Image
 from playwright.sync_api import Browser, Page, expect
 from tests.browser.axe import run_axe
-from tests.browser.street import browsing, reload
-from tests.node.web.every_state import do, listed, lot, neighbours
+from tests.browser.street import open_web_ui, reload
+from tests.node.web.every_state import listing_body, publish_listings, take_step, unconnected_nodes
 
 from passby.node.lab.demo.local_cluster import LocalNode
 
@@ -49,7 +49,7 @@ The video shows the image `inView`, and ZXing decodes its frames.
 @pytest.fixture(scope="module")
 def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[LocalNode]]:
     """Yield two connected nodes, Anna's and Ben's, that phones can sign in to."""
-    with neighbours(tmp_path_factory.mktemp("h"), "Anna", "Ben") as (anna, ben):
+    with unconnected_nodes(tmp_path_factory.mktemp("h"), "Anna", "Ben") as (anna, ben):
         ben.post("/v1/join", {"address": anna.get("/v1/invite")["link"]})
         yield [anna, ben]
 
@@ -58,8 +58,8 @@ def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[LocalNode]
 def phones(browser: Browser, street: list[LocalNode]) -> Iterator[tuple[Page, Page]]:
     street[0].post("/v1/settings", {"key": "place", "value": "Elderstraat 14"})
     with (
-        browsing(browser, street[0], viewport=PHONE) as anna,
-        browsing(browser, street[1], viewport=PHONE) as ben,
+        open_web_ui(browser, street[0], viewport=PHONE) as anna,
+        open_web_ui(browser, street[1], viewport=PHONE) as ben,
     ):
         yield anna, ben
 
@@ -67,12 +67,12 @@ def phones(browser: Browser, street: list[LocalNode]) -> Iterator[tuple[Page, Pa
 def _trade(street: list[LocalNode], name: str, steps: str, **terms: Any) -> str:
     """Have Ben request an item of Anna's, take `steps`, and return the trade's ID."""
     anna, ben = street
-    (offer,) = listed(anna, lot(name, **terms))
+    (offer,) = publish_listings(anna, listing_body(name, **terms))
     ben.wait_for_offer(offer)
     trade = str(ben.post("/v1/trades", {"lot": offer})["id"])
     anna.wait_for_trade(trade)
     for step in steps.split():
-        do(anna, ben, trade, step)
+        take_step(anna, ben, trade, step)
     return trade
 
 
@@ -138,7 +138,7 @@ def test_the_seller_photographs_the_pickup_qr_code_to_hand_over_to_an_offline_bu
     expect(ben.get_by_role("button", name="Submit review")).to_have_count(0)
     expect(ben.get_by_text("will be published once the trade is complete")).to_be_visible()
     for step in ("<receive", "paid"):
-        do(street[0], street[1], trade, step)
+        take_step(street[0], street[1], trade, step)
     _open(phones[0], f"/trade/{trade}")
     expect(phones[0].locator("#review")).to_contain_text("Solid bench.")
 
@@ -149,7 +149,7 @@ def test_a_borrower_scans_the_return_code_with_the_camera(
     anna, trade = phones[0], _trade(street, "Ladder", "accept handover <receive", lent_s=86_400)
     _open(anna, f"/trade/{trade}")
     code = anna.locator("[data-kind=return] svg").screenshot()
-    with browsing(browser, street[1], viewport=PHONE) as ben:
+    with open_web_ui(browser, street[1], viewport=PHONE) as ben:
         ben.expose_function("decode", _decode)
         ben.add_init_script(CAMERA)
         _open(ben, f"/trade/{trade}")
@@ -225,7 +225,7 @@ def test_a_request_without_a_message_is_in_the_inbox_and_in_my_trades(
     _assert_accessible(anna)
 
     street[1].wait_for_state(trade, "DECLINED")
-    with browsing(browser, street[1], viewport=PHONE, locale="de", color_scheme="dark") as ben:
+    with open_web_ui(browser, street[1], viewport=PHONE, locale="de", color_scheme="dark") as ben:
         _open(ben, "/messages")
         ben.get_by_role("link", name="Anna Toaster").click()
         expect(ben.locator("#talk .day").last).to_have_text("Heute")

@@ -19,9 +19,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from PIL import Image
 from playwright.sync_api import Browser, Page, expect, sync_playwright
-from tests.browser.browser_settings import PHONE, is_sound
+from tests.browser.browser_settings import PHONE, check_page
 from tests.browser.invited import offer
-from tests.browser.street import PATIENCE_MS, browsing, chromium, reload
+from tests.browser.street import TIMEOUT_MS, chromium, open_web_ui, reload
 from tests.node.features.guest_hosting.acme_network import (
     DIRECTORY,
     DOMAIN,
@@ -53,7 +53,7 @@ def _browser_that_trusts(authority: Pebble) -> Iterator[Browser]:
 @contextmanager
 def _new_phone(browser: Browser) -> Iterator[Page]:
     with browser.new_context(**PHONE | {"locale": "en-GB"}) as context:
-        context.set_default_timeout(PATIENCE_MS)
+        context.set_default_timeout(TIMEOUT_MS)
         page = context.new_page()
         try:
             yield page
@@ -66,11 +66,11 @@ def _turn_hosting_on(page: Page, home: str, authority: Pebble) -> None:
     page.goto(f"{home}/invite")
     expect(page.get_by_text("Phones can't open it.")).to_be_visible()
     expect(page.get_by_role("img", name="QR code for the invite")).to_be_hidden()
-    is_sound(page, "invite-without-hosting")
+    check_page(page, "invite-without-hosting")
 
     page.goto(f"{home}/node")
     page.get_by_role("link", name="Guest hosting").click()
-    is_sound(page, "hosting-off")
+    check_page(page, "hosting-off")
     page.get_by_label("Domain name").fill("typo.example.org")
     page.get_by_label("Show a public board").check()
     page.get_by_text("Advanced", exact=True).click()
@@ -82,18 +82,18 @@ def _turn_hosting_on(page: Page, home: str, authority: Pebble) -> None:
     page.get_by_label("I agree to the certificate authority's terms").check()
     page.get_by_role("button", name="Turn on guest hosting").click()
     expect(page.get_by_text("There's no working DNS record for typo.example.org.")).to_be_visible()
-    is_sound(page, "hosting-failed")
+    check_page(page, "hosting-failed")
 
     page.get_by_label("Domain name").fill(DOMAIN)
     page.get_by_role("button", name="Save changes").click()
     expect(page.get_by_role("heading", name="Guest hosting is on")).to_be_visible()
     expect(page.get_by_text("The certificate renews automatically.")).to_be_visible()
-    is_sound(page, "hosting-ready")
+    check_page(page, "hosting-ready")
 
 
 def _scan_invite(page: Page) -> str:
     page.get_by_role("link", name="Invite a neighbour").click()
-    is_sound(page, "invite")
+    check_page(page, "invite")
     picture = page.get_by_role("img", name="QR code for the invite").screenshot()
     (code,) = zxingcpp.read_barcodes(Image.open(io.BytesIO(picture)))
     assert code.text in page.get_by_label("Or copy this message").input_value()
@@ -108,19 +108,19 @@ def _browse_board(owner: Page, phone: Page, listing_url: str) -> None:
     owner.get_by_text("Public board", exact=True).click()
     owner.get_by_role("button", name="Show on public board").click()
     expect(owner.get_by_role("link", name=f"{ORIGIN}/board")).to_be_visible()
-    is_sound(owner, "board-consent")
+    check_page(owner, "board-consent")
     reload(phone)
     expect(phone.get_by_text(ABOUT)).to_be_visible()
     expect(phone.locator(".shelf li")).to_have_count(1)
-    is_sound(phone, "board")
+    check_page(phone, "board")
     phone.get_by_role("link", name="Wooden ladder").click()
     phone.wait_for_load_state()
     assert not re.search("Ada|Egelantiersgracht|walk", phone.content())
-    is_sound(phone, "board-listing")
+    check_page(phone, "board-listing")
     public_url = phone.url
     phone.get_by_role("link", name="I'm interested").click()
     expect(phone.get_by_text("Want to join? Ask Ada for an invite.")).to_be_visible()
-    is_sound(phone, "board-request")
+    check_page(phone, "board-request")
     owner.get_by_role("button", name="Remove from public board").click()
     owner.get_by_role("button", name="Share listing").click()
     phone.goto(public_url)
@@ -135,12 +135,12 @@ def _browse_board(owner: Page, phone: Page, listing_url: str) -> None:
 def _sign_up_and_request(phone: Page, link: str) -> None:
     phone.goto(link)
     expect(phone.get_by_text(ABOUT)).to_be_in_viewport()
-    is_sound(phone, "invitation")
+    check_page(phone, "invitation")
     phone.get_by_role("button", name="Wooden ladder").click()
     expect(phone.get_by_text(ABOUT)).to_be_in_viewport()
     phone.get_by_label("Your name").fill("Cleo")
     phone.get_by_text("Later", exact=True).click()
-    is_sound(phone, "guest-sign-up")
+    check_page(phone, "guest-sign-up")
     phone.get_by_role("button", name="Create account").click()
     phone.locator("form[action$='/ask'] button.main").first.click()
     expect(phone).to_have_url(re.compile(f"^{ORIGIN}/trade/"))
@@ -161,7 +161,7 @@ def test_enabling_hosting_in_settings_lets_a_guest_request_an_item_over_https(
         with (
             pebble(tmp_path) as authority,
             _browser_that_trusts(authority) as browser,
-            browsing(browser, ada, **PHONE) as page,
+            open_web_ui(browser, ada, **PHONE) as page,
             _new_phone(browser) as phone,
         ):
             home = page.url.rstrip("/")
@@ -178,7 +178,7 @@ def test_enabling_hosting_in_settings_lets_a_guest_request_an_item_over_https(
             page.goto(f"{home}/hosting")
             page.get_by_text("Cleo", exact=True).click()
             page.get_by_role("button", name="Create sign-in link").click()
-            is_sound(page, "hosting-sign-in")
+            check_page(page, "hosting-sign-in")
             phone.context.clear_cookies()
             phone.goto(page.get_by_role("textbox").input_value())
             expect(phone.locator("body[data-name=Cleo]")).to_be_attached()

@@ -6,8 +6,8 @@ import re
 
 import pytest
 from playwright.sync_api import Browser, expect
-from tests.browser.browser_trade import Hand
-from tests.browser.street import browsing, reload
+from tests.browser.browser_trade import PageDriver
+from tests.browser.street import open_web_ui, reload
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
@@ -20,10 +20,10 @@ def test_half_a_bottle_given_to_a_neighbour_appears_in_their_items_with_its_hist
     thing = {"clicks": "Brake fluid", "keys": "Chain oil", "no script": "Floor wax"}[way]
     options = {"java_script_enabled": way != "no script"}
     with (
-        browsing(browser, anna_home, **options) as anna_page,
-        browsing(browser, bo_home, **options) as bo_page,
+        open_web_ui(browser, anna_home, **options) as anna_page,
+        open_web_ui(browser, bo_home, **options) as bo_page,
     ):
-        anna, bo = (Hand(page, by_keys=way == "keys") for page in (anna_page, bo_page))
+        anna, bo = (PageDriver(page, by_keys=way == "keys") for page in (anna_page, bo_page))
 
         anna.press("link", "Profile")
         anna.press("link", "My items")

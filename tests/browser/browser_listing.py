@@ -9,7 +9,7 @@ from urllib.parse import urljoin
 from PIL import Image
 from playwright.sync_api import Browser, FilePayload, Page, expect
 from tests.browser.axe import run_axe
-from tests.browser.street import browsing, publish_listing
+from tests.browser.street import open_web_ui, publish_listing
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
@@ -31,7 +31,10 @@ def check(page: Page) -> None:
 def test_a_listing_priced_per_kg_can_be_published_requested_with_a_total_and_edited(
     browser: Browser, street: list[LocalNode]
 ) -> None:
-    with browsing(browser, street[0], **PHONE) as anna, browsing(browser, street[1], **PHONE) as bo:
+    with (
+        open_web_ui(browser, street[0], **PHONE) as anna,
+        open_web_ui(browser, street[1], **PHONE) as bo,
+    ):
         anna.goto(urljoin(anna.url, "/offer"))
         anna.get_by_label("Add photos").set_input_files([photo("red"), photo("green")])
         anna.get_by_label("Title").fill("Elstar apples")
@@ -101,7 +104,7 @@ def test_a_listing_priced_per_kg_can_be_published_requested_with_a_total_and_edi
 def test_the_deposit_of_a_loan_is_shown_in_the_preview_and_on_the_published_listing(
     browser: Browser, street: list[LocalNode]
 ) -> None:
-    with browsing(browser, street[1], **PHONE) as page:
+    with open_web_ui(browser, street[1], **PHONE) as page:
         page.goto(urljoin(page.url, "/offer"))
         expect(page.get_by_label("Deposit")).to_be_hidden()
         page.get_by_label("Title").fill("Bosch drill")
@@ -117,7 +120,7 @@ def test_the_deposit_of_a_loan_is_shown_in_the_preview_and_on_the_published_list
 def test_a_quick_fill_listing_is_published_once_even_if_the_preview_response_is_empty(
     browser: Browser, street: list[LocalNode]
 ) -> None:
-    with browsing(browser, street[0], **PHONE) as anna:
+    with open_web_ui(browser, street[0], **PHONE) as anna:
         anna.goto(urljoin(anna.url, "/offer"))
         anna.route(lambda url: "/offer?" in url, lambda route: route.fulfill(body=""))
         anna.get_by_label("Quick fill").fill("Rain barrel, free")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser, Page, Route, expect
-from tests.browser.street import browsing, neighbours
+from tests.browser.street import connected_nodes, open_web_ui
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
@@ -37,7 +37,7 @@ def test_a_new_offer_appears_on_a_neighbours_page_without_a_reload(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street
-    with browsing(browser, bo) as page:
+    with open_web_ui(browser, bo) as page:
         page.get_by_role("link", name="Search").first.click()
         expect(page.get_by_role("heading", name="Kite")).to_have_count(0)
         offer(anna, "Kite")
@@ -50,7 +50,7 @@ def test_a_sellers_acceptance_appears_on_the_buyers_page_without_a_reload(
 ) -> None:
     anna, bo = street
     trade = ask(bo, anna, f"Wheelbarrow for {where}")
-    with browsing(browser, bo) as first:
+    with open_web_ui(browser, bo) as first:
         address = f"{first.url}trade/{trade}"
         tabs = [first] if where == "the only tab" else [first, first.context.new_page()]
         held: list[Route] = []
@@ -69,9 +69,9 @@ def test_a_sellers_acceptance_appears_on_the_buyers_page_without_a_reload(
 
 
 def test_listings_appear_after_joining_a_neighbour(browser: Browser, tmp_path: Path) -> None:
-    with neighbours(tmp_path, "Anna") as (anna,), neighbours(tmp_path, "Bo") as (bo,):
+    with connected_nodes(tmp_path, "Anna") as (anna,), connected_nodes(tmp_path, "Bo") as (bo,):
         offer(anna, "Kite")
-        with browsing(browser, bo) as page:
+        with open_web_ui(browser, bo) as page:
             expect(page.get_by_role("heading", name="Welcome to passby")).to_be_visible()
             bo.post("/v1/join", {"address": anna.get("/v1/invite")["link"]})
             expect(page.get_by_role("heading", name="Kite")).to_be_visible()
@@ -82,7 +82,7 @@ def test_listings_appear_after_joining_a_neighbour(browser: Browser, tmp_path: P
 def test_a_live_update_refreshes_all_sections_of_a_page_with_one_request(
     browser: Browser, street: list[LocalNode]
 ) -> None:
-    with browsing(browser, street[1]) as page:
+    with open_web_ui(browser, street[1]) as page:
         page.goto(f"{page.url}near")
         assert page.locator('[hx-get="/near"]:not([data-sifts])').count() > 1
         asked: list[str] = []
@@ -100,7 +100,7 @@ def test_typed_text_survives_live_updates(
 ) -> None:
     anna, bo = street
     trade = ask(bo, anna, f"Lantern, {what}")
-    with browsing(browser, bo) as page:
+    with open_web_ui(browser, bo) as page:
         page.goto(f"{page.url}trade/{trade}")
         field = page.get_by_label("Message Anna")
         field.press_sequentially(TYPED)
@@ -130,7 +130,7 @@ def test_a_listing_page_keeps_its_content_when_the_seller_closes_the_listing(
     anna, bo = street
     thing = offer(anna, "Sandbox")
     bo.wait_for_offer(thing)
-    with browsing(browser, bo) as page:
+    with open_web_ui(browser, bo) as page:
         page.goto(f"{page.url}thing/{thing}")
         with page.expect_response(lambda answer: answer.status == 410) as gone:
             anna.post(f"/v1/lots/{thing}/close")
@@ -143,7 +143,7 @@ def test_each_of_eight_tabs_is_up_to_date_when_brought_to_the_front(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     anna, bo = street
-    with browsing(browser, bo) as first:
+    with open_web_ui(browser, bo) as first:
         near = f"{first.url}near"
         tabs: list[Page] = [first, *(first.context.new_page() for _ in range(7))]
         for tab in tabs:

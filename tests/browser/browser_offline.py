@@ -15,7 +15,7 @@ from playwright.sync_api import Browser, Page, expect
 from tests.browser.axe import run_axe
 from tests.browser.browser_live import offer
 from tests.browser.mobile_network import LAN_NAME, MobileNetwork, mobile
-from tests.browser.street import neighbours, reload
+from tests.browser.street import connected_nodes, reload
 from tests.node.features.guest_hosting.conftest import Operator
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
@@ -32,7 +32,7 @@ SAVED: Final = """async () => {
 @pytest.fixture(scope="module")
 def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[LocalNode]]:
     """Yield the connected nodes of a seller (Anna) and a buyer (Bo)."""
-    with neighbours(tmp_path_factory.mktemp("o"), "Anna", "Bo") as both:
+    with connected_nodes(tmp_path_factory.mktemp("o"), "Anna", "Bo") as both:
         both[0].post("/v1/settings", {"key": "place", "value": ADDRESS})
         yield both
 

@@ -6,7 +6,7 @@ from datetime import date, timedelta
 
 from playwright.sync_api import expect
 from tests.browser.browser_terms import Person, people  # noqa: F401 - a fixture
-from tests.node.web.every_state import do
+from tests.node.web.every_state import take_step
 
 from passby.node.lab.demo.local_cluster import wait_for
 
@@ -24,7 +24,7 @@ def test_a_set_of_chairs_can_only_be_requested_whole_until_the_seller_allows_spl
     anna.check_page()
     listing = anna.publish(bo)
     bo.open(f"/thing/{listing}")
-    bo.sees("Only as one lot: 4 pieces for €40")
+    bo.expect_text("Only as one lot: 4 pieces for €40")
     expect(bo.page.get_by_label("Quantity")).to_have_count(0)
     expect(bo.page.get_by_role("button", name="Send request · €40")).to_be_visible()
     bo.check_page()
@@ -38,10 +38,10 @@ def test_a_set_of_chairs_can_only_be_requested_whole_until_the_seller_allows_spl
     bo.open(f"/thing/{listing}")
     bo.page.get_by_label("Quantity").fill("1")
     bo.press("Send request · €10")
-    bo.sees("1 of 4 · €10")
+    bo.expect_text("1 of 4 · €10")
     anna.node.wait_for_trade(bo.trade)
     anna.open(f"/trade/{bo.trade}")
-    anna.sees("1 of 4 · €10")
+    anna.expect_text("1 of 4 · €10")
     anna.check_page()
 
 
@@ -75,18 +75,18 @@ def test_a_borrower_proposes_a_return_date_in_the_request_and_later_agrees_an_ex
     assert button["y"] > message["y"]
     assert bo.page.locator("#late-hint").is_hidden()
     bo.page.get_by_label("Return date").fill(str(TODAY + timedelta(days=9)))
-    bo.sees("it counts as late in your reputation")
+    bo.expect_text("it counts as late in your reputation")
     bo.check_page()
     bo.press("Ask to borrow")
-    bo.sees("This isn’t agreed yet.")
+    bo.expect_text("This isn’t agreed yet.")
     trade = bo.trade
     anna.node.wait_for_trade(trade)
     anna.open(f"/trade/{trade}")
-    anna.sees("Bo suggested a return by")
-    anna.sees("The fee for the whole loan is €5.")
+    anna.expect_text("Bo suggested a return by")
+    anna.expect_text("The fee for the whole loan is €5.")
     anna.check_page()
     anna.press("Accept")
-    bo.sees("Agreed return date")
+    bo.expect_text("Agreed return date")
     expect(bo.page.locator("#pickup-code")).to_be_visible()
     bo.open(f"/trade/{trade}")
     bo.check_page()
@@ -95,11 +95,11 @@ def test_a_borrower_proposes_a_return_date_in_the_request_and_later_agrees_an_ex
     assert tabs
     assert code["y"] + code["height"] <= tabs["y"]
 
-    do(anna.node, bo.node, trade, "handover")
+    take_step(anna.node, bo.node, trade, "handover")
     expect(bo.page.locator("#title")).to_contain_text("9 days")
     bo.open(f"/trade/{trade}?ask=day")
     bo.page.get_by_label("Date", exact=True).fill(str(TODAY + timedelta(days=11)))
     bo.press("Suggest this time")
-    anna.sees("Bo suggested a new time")
+    anna.expect_text("Bo suggested a new time")
     anna.press("Accept")
     expect(bo.page.locator("#title")).to_contain_text("11 days")

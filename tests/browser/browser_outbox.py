@@ -6,7 +6,7 @@ from pathlib import Path
 
 from playwright.sync_api import Browser, Route, expect
 from tests.browser.browser_offline import WAITING, agreed, chat, go, write
-from tests.browser.street import browsing, neighbours
+from tests.browser.street import connected_nodes, open_web_ui
 
 from passby.node.lab.demo.local_cluster import wait_for
 
@@ -20,7 +20,7 @@ def test_a_message_that_keeps_failing_shows_the_error_and_does_not_block_later_m
         else:
             route.continue_()
 
-    with neighbours(tmp_path, "Anna", "Bo") as (anna, bo), browsing(browser, bo) as first:
+    with connected_nodes(tmp_path, "Anna", "Bo") as (anna, bo), open_web_ui(browser, bo) as first:
         anna.post("/v1/settings", {"key": "place", "value": "Egelantiersgracht 12"})
         trade = agreed(anna, bo, "Kettle")
         page = first.context.new_page()  # the page's failed requests are expected

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser, Page, expect
-from tests.browser.street import browsing, discard_draft, neighbours
+from tests.browser.street import connected_nodes, discard_draft, open_web_ui
 from tests.node.features.photo_recognition.colour_model import photo
 from tests.node.features.photo_recognition.test_photo_recognition import RED, put_model
 
@@ -36,7 +36,7 @@ def test_an_offer_is_created_from_a_photo_after_consenting_to_the_model_download
     browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("HF_HUB_OFFLINE")
-    with neighbours(tmp_path, "Anna") as (anna,), browsing(browser, anna) as page:
+    with connected_nodes(tmp_path, "Anna") as (anna,), open_web_ui(browser, anna) as page:
         form, what = f"{page.url}offer", page.get_by_label("Quick fill")
         page.goto(form)
         choose(page, "pancakes.jpg")
@@ -68,7 +68,7 @@ def test_an_item_is_recognised_even_if_the_browser_cannot_downscale_the_photo(
     browser: Browser, tmp_path: Path
 ) -> None:
     (tmp_path / "red.jpg").write_bytes(photo(RED))
-    with neighbours(tmp_path, "Anna") as (anna,), browsing(browser, anna) as page:
+    with connected_nodes(tmp_path, "Anna") as (anna,), open_web_ui(browser, anna) as page:
         put_model(anna.home.path)
         form = f"{page.url}at-home/add"
         for is_repeat in (False, True):
@@ -95,7 +95,7 @@ def test_a_failed_model_download_is_reported_and_the_listing_form_stays_usable(
     with socket.socket() as deaf:
         deaf.bind(("127.0.0.1", 0))
         monkeypatch.setenv("HF_ENDPOINT", f"http://127.0.0.1:{deaf.getsockname()[1]}")
-        with neighbours(tmp_path, "Anna") as (anna,), browsing(browser, anna) as page:
+        with connected_nodes(tmp_path, "Anna") as (anna,), open_web_ui(browser, anna) as page:
             page.goto(f"{page.url}offer")
             page.get_by_label("Quick fill").fill("Ball, 3 euro")
             expect(page.locator("aside h3")).to_have_text("Ball")

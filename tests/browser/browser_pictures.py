@@ -19,7 +19,7 @@ from typing import Any, Final
 import pytest
 from PIL import Image
 from playwright.sync_api import Browser, Locator, Page, ViewportSize, expect
-from tests.browser.street import PATIENCE_MS, browsing, neighbours
+from tests.browser.street import TIMEOUT_MS, connected_nodes, open_web_ui
 from tests.node.web.test_setup_wizard import passby
 from tests.shell import run_passby
 
@@ -63,10 +63,10 @@ def capture(page: Page, path: Path, top: Locator | None = None) -> None:
 def test_home_and_listing_pages_are_captured_as_screenshots_for_the_readme(
     browser: Browser, tmp_path: Path, images: Path
 ) -> None:
-    with neighbours(tmp_path, "Anna", "Bo") as (anna, bo):
+    with connected_nodes(tmp_path, "Anna", "Bo") as (anna, bo):
         listings = offer_with_photos([bo], offer)
         wait_for("all", lambda: len(anna.get("/v1/book", own=0)["lots"]) == len(listings))
-        with browsing(browser, anna, viewport=PHONE) as page:
+        with open_web_ui(browser, anna, viewport=PHONE) as page:
             expect(page.locator(".shelf h3").first).to_be_visible()
             capture(page, images / "home.png")
             page.goto(f"{page.url}thing/{listings[-1]}")
@@ -80,7 +80,7 @@ def setup_page(browser: Browser, data_dir: Path) -> Iterator[Page]:
         passby(data_dir, "start", *LOOPBACK_ONLY) as start,
         browser.new_context(locale="en-GB", viewport=PHONE) as context,
     ):
-        context.set_default_timeout(PATIENCE_MS)
+        context.set_default_timeout(TIMEOUT_MS)
         page = context.new_page()
         try:
             assert start.stdout

@@ -9,7 +9,7 @@ from typing import Final
 
 from playwright.sync_api import Browser, Locator, expect
 from tests.browser.browser_street_map import PHONE, agree, check, go
-from tests.browser.street import PATIENCE_MS, browsing
+from tests.browser.street import TIMEOUT_MS, open_web_ui
 from tests.node.features.street_map.local_tiles import local_tiles
 from tests.node.home.test_streets import install_streets
 from tests.node.web.test_setup_wizard import passby
@@ -44,7 +44,7 @@ def test_setup_warns_that_a_postcode_is_imprecise_and_accepts_the_phones_gps_loc
         start = cleanup.enter_context(passby(home, "start", *HERE))
         cleanup.callback(start.terminate)
         context = cleanup.enter_context(browser.new_context(viewport=PHONE, locale="en-GB"))
-        context.set_default_timeout(PATIENCE_MS)
+        context.set_default_timeout(TIMEOUT_MS)
         page = context.new_page()
         page.goto(re.findall(r"http://\S+", start.stdout.readline())[0])
         picker, title = page.locator("place-picker"), page.locator("[data-title]")
@@ -75,7 +75,7 @@ def test_a_route_destination_is_found_by_street_name_and_adjusted_by_clicking_th
     anna = street[0]
     streets = [("Diemen", (52.34, 4.96)), ("Weesp", (52.31, 5.04))]
     install_streets(anna.home.path, [StreetEntry("Kerkstraat", *street) for street in streets])
-    with local_tiles() as tiles, browsing(browser, anna, viewport=PHONE) as page:
+    with local_tiles() as tiles, open_web_ui(browser, anna, viewport=PHONE) as page:
         anna.post("/v1/settings", {"key": "tile_server", "value": tiles.template})
         agree(anna)
         go(page, "/routes")
@@ -105,7 +105,7 @@ def test_an_unrecognised_route_destination_can_be_corrected_without_javascript(
     browser: Browser, street: list[LocalNode]
 ) -> None:
     bo = street[1]
-    with browsing(browser, bo, viewport=PHONE, java_script_enabled=False) as page:
+    with open_web_ui(browser, bo, viewport=PHONE, java_script_enabled=False) as page:
         go(page, "/routes")
         picker = page.locator("#to-picker")
         expect(picker.get_by_role("button", name="Use my location")).to_be_hidden()
@@ -130,7 +130,7 @@ def test_the_home_location_in_settings_can_be_moved_with_the_keyboard(
 ) -> None:
     bo = street[1]
     before = bo.home.config().cell
-    with browsing(browser, bo, viewport=PHONE) as page:
+    with open_web_ui(browser, bo, viewport=PHONE) as page:
         go(page, "/node")
         page.get_by_text("Name and address").click()
         picker = page.locator("place-picker")

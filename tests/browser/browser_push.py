@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from playwright.sync_api import Browser, expect
-from tests.browser.street import browsing, reload
+from tests.browser.street import open_web_ui, reload
 from tests.node.features.push.push_service import PushedBrowser, push_service
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
@@ -51,7 +51,7 @@ def test_a_subscribed_browser_shows_a_push_notification(
     anna = street[0]
     with (
         push_service() as service,
-        browsing(full_browser, anna, permissions=["notifications"]) as page,
+        open_web_ui(full_browser, anna, permissions=["notifications"]) as page,
     ):
         anna.post("/v1/settings", {"key": "push_services", "value": service.origin})
         phone = PushedBrowser(service, "phone")
@@ -119,7 +119,7 @@ def test_a_subscribed_browser_shows_a_push_notification(
 def test_safari_users_see_why_push_notifications_cannot_be_turned_on(
     full_browser: Browser, street: list[LocalNode]
 ) -> None:
-    with push_service() as service, browsing(full_browser, street[0]) as page:
+    with push_service() as service, open_web_ui(full_browser, street[0]) as page:
         keys = PushedBrowser(service, "mac").address.keys
         address = {
             # The node refuses this endpoint and never contacts it.

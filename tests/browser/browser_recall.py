@@ -6,7 +6,7 @@ from typing import Final
 
 from playwright.sync_api import Browser, Locator, Page, expect
 from tests.browser.axe import run_axe
-from tests.browser.street import browsing
+from tests.browser.street import open_web_ui
 from tests.node.trade.recalled_goods import RECALL, offer_goods
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
@@ -36,7 +36,7 @@ def test_a_buyer_sees_a_product_recall_warning_before_buying_and_before_pickup(
     wait_for("the bid", lambda: anna.get("/v1/quotes")["bids"])
     anna.post("/v1/quotes", {"about": honey.lot, "lot": honey.lot, "total_minor": 400})
     wait_for("the quote", lambda: bo.get("/v1/quotes")["quotes"])
-    with browsing(browser, bo, viewport=PHONE) as page:
+    with open_web_ui(browser, bo, viewport=PHONE) as page:
         origin = "/".join(page.url.split("/")[:3])
         page.goto(f"{origin}/thing/{honey.lot}")
         _assert_warning_above(page, page.get_by_role("button", name="Buy now"))

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 
 from playwright.sync_api import Browser, Page, expect
-from tests.browser.browser_trade import Hand
-from tests.browser.street import browsing
+from tests.browser.browser_trade import PageDriver
+from tests.browser.street import open_web_ui
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
@@ -22,10 +22,10 @@ def test_an_item_owner_subscribes_to_refills_with_one_tap_and_orders_when_the_mi
 ) -> None:
     anna_home, bo_home = street
     with (
-        browsing(browser, anna_home, **PHONE) as anna_page,
-        browsing(browser, bo_home, **PHONE) as bo_page,
+        open_web_ui(browser, anna_home, **PHONE) as anna_page,
+        open_web_ui(browser, bo_home, **PHONE) as bo_page,
     ):
-        anna, bo = (Hand(page, by_keys=False) for page in (anna_page, bo_page))
+        anna, bo = (PageDriver(page, by_keys=False) for page in (anna_page, bo_page))
         anna.press("link", "Profile")
         anna.press("link", "My items")
         anna.press("link", "Products you make")

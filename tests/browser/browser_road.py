@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from playwright.sync_api import Browser, expect
-from tests.browser.street import browsing, reload
+from tests.browser.street import open_web_ui, reload
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
@@ -26,7 +26,7 @@ def test_the_on_the_road_page_updates_heading_and_nearby_offers_as_the_driver_mo
     offer = {**FLUID, "side": "offer", "price": price, "lat": 52.2315, "lon": 5.0085}
     seller.post("/v1/lots", {"lots": [offer]})
     driver.post("/v1/wishes", {"lot": {**FLUID, "side": "request", "price": price}})
-    with browsing(browser, driver, viewport=PHONE) as page:
+    with open_web_ui(browser, driver, viewport=PHONE) as page:
         context, origin = page.context, page.url.rstrip("/")
         context.add_init_script(RECORD_CALLS)
         context.grant_permissions([])

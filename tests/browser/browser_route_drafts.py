@@ -5,7 +5,7 @@ from __future__ import annotations
 from playwright.sync_api import Browser, expect
 from tests.browser.browser_drafts import go
 from tests.browser.browser_listing import PHONE
-from tests.browser.street import browsing
+from tests.browser.street import open_web_ui
 
 from passby.node.lab.demo.local_cluster import LocalNode
 
@@ -15,7 +15,7 @@ RESTORED = "We’ve restored your draft."
 def test_route_drafts_are_restored_until_they_are_saved(
     browser: Browser, street: list[LocalNode]
 ) -> None:
-    with browsing(browser, street[0], **PHONE) as page:
+    with open_web_ui(browser, street[0], **PHONE) as page:
         picked = page.locator("#to-picker .picked")
 
         def move_pin() -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from playwright.sync_api import Browser, expect
-from tests.browser.street import browsing
+from tests.browser.street import open_web_ui
 
 from passby.node.lab.demo.local_cluster import LocalNode
 
@@ -15,7 +15,7 @@ def test_a_route_is_edited_on_a_phone(browser: Browser, street: list[LocalNode])
         for name, east in (("home", 4.87), ("Work", 4.96))
     ]
     saved = home.post("/v1/routes", {"places": places, "weekdays": [1], "depart_minute": 450})
-    with browsing(browser, home, viewport={"width": 390, "height": 844}) as page:
+    with open_web_ui(browser, home, viewport={"width": 390, "height": 844}) as page:
         page.goto(page.evaluate("location.origin") + "/routes")
         assert page.evaluate("document.documentElement.scrollWidth") <= 390
         page.get_by_role("link", name="Edit", exact=True).click()

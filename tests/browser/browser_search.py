@@ -18,7 +18,7 @@ from PIL import Image
 from playwright.sync_api import Browser, Page, expect
 from tests.browser.axe import run_axe
 from tests.browser.invited import PHONE, ask_first_question, host, new_phone, offer
-from tests.browser.street import browsing
+from tests.browser.street import open_web_ui
 from tests.node.features.guest_hosting.conftest import Operator
 from tests.node.web.browsers import CELL
 from tests.node.web.test_setup_wizard import passby
@@ -51,7 +51,7 @@ def bo(ada: Operator, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Loca
         found.stop()
 
 
-def look_at(page: Page, name: str) -> None:
+def check_page(page: Page, name: str) -> None:
     """Assert that the screen is accessible and does not overflow."""
     if folder := os.environ.get("PICTURES"):
         page.screenshot(path=Path(folder) / f"{name}.png", full_page=True)
@@ -101,10 +101,10 @@ def test_a_photo_added_to_an_offer_appears_in_another_users_search_results(
 ) -> None:
     photo = BytesIO()
     Image.new("RGB", (800, 600), "#2060c0").save(photo, "JPEG")
-    with browsing(browser, ada, **PHONE) as page:
+    with open_web_ui(browser, ada, **PHONE) as page:
         press(page, "Add")
         expect(page.get_by_text("Add photos")).to_be_in_viewport()
-        look_at(page, "offer")
+        check_page(page, "offer")
         with page.expect_file_chooser() as asked:
             page.get_by_label("Add photos").click()
         asked.value.set_files(
@@ -113,10 +113,10 @@ def test_a_photo_added_to_an_offer_appears_in_another_users_search_results(
         page.get_by_label("Quick fill").fill("Blue tandem, 40 euro")
         expect(page.locator("aside h3")).to_have_text("Blue tandem")
         expect(page.locator("aside canvas")).to_be_visible()
-        look_at(page, "offer-filled")
+        check_page(page, "offer-filled")
         press(page, "Publish")
         expect(page.get_by_text("Your listing is live.")).to_be_visible()
-    with browsing(browser, bo, **PHONE) as page:
+    with open_web_ui(browser, bo, **PHONE) as page:
         find(page, "tandem")
         shown = page.locator("li", has_text="Blue tandem").locator("img")
         expect(shown).to_have_js_property("naturalWidth", 320)
@@ -129,7 +129,7 @@ def test_a_german_search_term_finds_english_listings_and_filters_apply_immediate
     for name, minor in (things | {"Honig": 500, "Hammer": 0, "Curtains": 0}).items():
         last = offer(ada, name, minor)
     bo.wait_for_offer(last)
-    with browsing(browser, bo, **PHONE) as page:
+    with open_web_ui(browser, bo, **PHONE) as page:
         names = page.locator("#things h3")
         find(page, "Fahrrad")
         for name in ("Old bike", "Red bike", "Mountain bike"):
@@ -145,7 +145,7 @@ def test_a_german_search_term_finds_english_listings_and_filters_apply_immediate
             press(page, tab)
         expect(names).to_have_text(["Old bike"])
         press(page, "Search")
-        look_at(page, "near")
+        check_page(page, "near")
         page.locator(".filters summary").click()
         page.get_by_label("Category").focus()
         page.get_by_label("Category").select_option("Food & drink")
@@ -161,14 +161,14 @@ def test_an_invited_user_can_ask_about_a_listing_within_eight_clicks(
     browser: Browser, ada: Operator
 ) -> None:
     offer(ada, "Wooden ladder")
-    with browsing(browser, ada, **PHONE) as page:
+    with open_web_ui(browser, ada, **PHONE) as page:
         page.goto(f"{page.url}invite")
-        look_at(page, "invite")
+        check_page(page, "invite")
         (link,) = re.findall(r"https://\S+", page.locator("#address").input_value())
     with new_phone(browser) as (page, clicks):
         page.goto(link)
         expect(page.get_by_role("heading", name="Ada has invited you")).to_be_visible()
-        look_at(page, "invitation")
+        check_page(page, "invitation")
         ask_first_question(page, link, ada, "Wooden ladder")
         assert 0 < len(clicks) <= CLICKS_MAX
         assert ada.guests.names() == ["Cleo"]
@@ -181,7 +181,7 @@ def test_an_invited_user_can_ask_about_a_listing_within_eight_clicks(
 def test_an_offered_inventory_item_shows_its_repair_history_to_other_users(
     browser: Browser, ada: Operator, bo: LocalNode
 ) -> None:
-    with browsing(browser, ada, **PHONE) as page:
+    with open_web_ui(browser, ada, **PHONE) as page:
         press(page, "Profile")
         press(page, "My items")
         press(page, "Add item")
@@ -192,7 +192,7 @@ def test_an_offered_inventory_item_shows_its_repair_history_to_other_users(
         expect(page.get_by_role("list", name="History")).to_contain_text("new battery")
         press(page, "Give away")
         expect(page.get_by_text("Your listing is live.")).to_be_visible()
-    with browsing(browser, bo, **PHONE) as page:
+    with open_web_ui(browser, bo, **PHONE) as page:
         find(page, "Bohrmaschine")
         press(page, "Cordless drill")
         expect(page.locator("#history")).to_contain_text(
@@ -203,7 +203,7 @@ def test_an_offered_inventory_item_shows_its_repair_history_to_other_users(
 def test_a_search_alert_reports_a_matching_offer_without_publishing_a_request(
     browser: Browser, ada: Operator, bo: LocalNode
 ) -> None:
-    with browsing(browser, bo, **PHONE) as page:
+    with open_web_ui(browser, bo, **PHONE) as page:
         find(page, "sewing machine")
         press(page, "Create an alert")
         expect(page.get_by_role("radio", name="Create an alert")).to_be_checked()
@@ -216,7 +216,7 @@ def test_a_search_alert_reports_a_matching_offer_without_publishing_a_request(
 
 
 def test_a_refused_form_shows_an_error_on_screen(browser: Browser, bo: LocalNode) -> None:
-    with browsing(browser, bo, **PHONE) as page:
+    with open_web_ui(browser, bo, **PHONE) as page:
         for path, button, what in [
             ("/look", "Start looking", "cat food, pickup at Xqzzyville"),
             ("/offer", "Publish", "jam, 2 euro, pickup at Xqzzyville"),
@@ -231,7 +231,7 @@ def test_a_refused_form_shows_an_error_on_screen(browser: Browser, bo: LocalNode
 def test_the_map_shows_the_users_location_and_the_places_that_they_save(
     browser: Browser, bo: LocalNode
 ) -> None:
-    with browsing(browser, bo, **PHONE) as page:
+    with open_web_ui(browser, bo, **PHONE) as page:
         press(page, "Search")
         press(page, "Map")
         drawn = page.locator("svg.map")
@@ -240,7 +240,7 @@ def test_the_map_shows_the_users_location_and_the_places_that_they_save(
         press(page, "Saved places")
         press(page, "near 1017")
         page.get_by_label("Name of the place").fill("school")
-        look_at(page, "places")
+        check_page(page, "places")
         press(page, "Save place")
         page.get_by_label("Name of the place").fill("station")
         page.get_by_label("Location", exact=True).fill("1013")
@@ -250,4 +250,4 @@ def test_the_map_shows_the_users_location_and_the_places_that_they_save(
         expect(drawn.locator(".land")).to_have_count(3)
         for own in ("school", "station"):
             expect(drawn.get_by_text(own)).to_be_visible()
-        look_at(page, "map")
+        check_page(page, "map")

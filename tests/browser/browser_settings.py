@@ -12,10 +12,10 @@ from typing import Any, Final
 import pytest
 from playwright.sync_api import Browser, Error, Page, expect
 from tests.browser.axe import run_axe
-from tests.browser.street import PATIENCE_MS, browsing
-from tests.node.web.every_state import listed, lot
+from tests.browser.street import TIMEOUT_MS, open_web_ui
+from tests.node.web.every_state import listing_body, publish_listings
+from tests.node.web.known_phrase_node import Person, running_node
 from tests.node.web.test_setup_wizard import passby
-from tests.node.web.with_words import Person, living
 from tests.shell import run_passby
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
@@ -32,8 +32,8 @@ def two(folder: Path, *module: str) -> Iterator[tuple[Person, LocalNode]]:
     `module` optionally names the Python module that starts Anna's node.
     """
     with ExitStack() as ends:
-        anna = ends.enter_context(living(folder, "Anna", *module))
-        bo = ends.enter_context(living(folder, "Bo")).node
+        anna = ends.enter_context(running_node(folder, "Anna", *module))
+        bo = ends.enter_context(running_node(folder, "Bo")).node
         bo.post("/v1/join", {"address": anna.node.get("/v1/invite")["link"]})
         wait_for("both", lambda: anna.node.get("/v1/status")["chains"] == 2)
         yield anna, bo
@@ -53,13 +53,13 @@ def open_settings(page: Page) -> None:
 @contextmanager
 def settings(browser: Browser, home: LocalNode, **options: Any) -> Iterator[Page]:
     """Open Settings, and assert afterwards that the node has not restarted."""
-    with browsing(browser, home, **PHONE, **options) as page:
+    with open_web_ui(browser, home, **PHONE, **options) as page:
         open_settings(page)
         yield page
     assert "the node is restarting" not in home.home.log_path.read_text()
 
 
-def is_sound(page: Page, name: str) -> None:
+def check_page(page: Page, name: str) -> None:
     """Assert that the page is accessible and fits. If SHOTS is set, save a screenshot there."""
     found = run_axe(page).response["violations"]
     assert [(one["id"], one["nodes"][0]["html"]) for one in found] == []
@@ -73,13 +73,13 @@ def test_one_tap_switches_pages_commands_and_notifications_to_german(
 ) -> None:
     (anna, _), bo = pair
     with settings(browser, anna) as page:
-        is_sound(page, "node")
+        check_page(page, "node")
         page.get_by_role("button", name="Deutsch").click()
         expect(page.get_by_role("heading", name="Einstellungen", exact=True)).to_be_visible()
         expect(page.get_by_role("button", name="Deutsch", pressed=True)).to_be_visible()
-        is_sound(page, "german")
+        check_page(page, "german")
         assert "läuft schon" in run_passby("--home", str(anna.home.path), "status").stdout
-        (ladder,) = listed(anna, lot("Leiter"))
+        (ladder,) = publish_listings(anna, listing_body("Leiter"))
         bo.wait_for_offer(ladder)
         bo.post("/v1/trades", {"lot": ladder})
         told = wait_for("the notice", lambda: anna.get("/v1/news")["notices"])
@@ -93,7 +93,7 @@ def test_a_sellers_new_iban_reaches_the_buyer_of_an_already_confirmed_trade(
     browser: Browser, pair: tuple[Person, LocalNode]
 ) -> None:
     (anna, _), bo = pair
-    (vase,) = listed(anna, lot("Vase"))
+    (vase,) = publish_listings(anna, listing_body("Vase"))
     bo.wait_for_offer(vase)
     trade = bo.post("/v1/trades", {"lot": vase})["id"]
     anna.wait_for_trade(trade)
@@ -108,11 +108,11 @@ def test_a_sellers_new_iban_reaches_the_buyer_of_an_already_confirmed_trade(
             "Check the IBAN against your bank card or statement."
         )
         expect(field).to_have_value("NL91 ABNA 0417 1643 01")
-        is_sound(page, "wrong-iban")
+        check_page(page, "wrong-iban")
         field.fill("nl91\N{NO-BREAK SPACE}abna 0417 1643 00")
         save.click()
         expect(page.get_by_text("Changes saved.")).to_be_in_viewport()
-        is_sound(page, "iban")
+        check_page(page, "iban")
         wait_for("the account", lambda: "NL91ABNA0417164300" in str(bo.get(f"/v1/trades/{trade}")))
 
 
@@ -126,7 +126,7 @@ def test_the_chosen_theme_overrides_the_system_theme(
             page.get_by_role("button", name=button, exact=True).click()
             expect(page.get_by_role("button", name=button, pressed=True)).to_be_in_viewport()
             expect(page.locator("body")).to_have_css("background-color", paper[theme])
-            is_sound(page, f"{theme}-on-{device}")
+            check_page(page, f"{theme}-on-{device}")
 
 
 def test_phone_access_is_turned_on_and_off_again(
@@ -136,7 +136,7 @@ def test_phone_access_is_turned_on_and_off_again(
         page.get_by_role("link", name="Connect a phone").click()
         page.get_by_role("button", name="Turn on phone access").click()
         page.get_by_label("Device name").fill("Anna’s phone")
-        is_sound(page, "phone")
+        check_page(page, "phone")
         page.get_by_role("button", name="Show QR code").click()
         phone = other.new_page()
         phone.goto(page.get_by_label("Or open this link on the phone").input_value())
@@ -174,10 +174,10 @@ def finish_restore(page: Page, *names: str) -> None:
     page.get_by_role("button", name="Move them to this device").click()
     for name in names:
         expect(page.get_by_role("heading", name=name)).to_be_visible()
-    is_sound(page, "lost")
+    check_page(page, "lost")
     page.get_by_role("button", name="Remove old device").click()
     expect(page.get_by_text("Your old device has been removed.")).to_be_visible()
-    is_sound(page, "taken-over")
+    check_page(page, "taken-over")
 
 
 def offers_at(home: LocalNode) -> dict[str, str]:
@@ -186,11 +186,11 @@ def offers_at(home: LocalNode) -> dict[str, str]:
 
 def test_a_backup_restores_a_lost_node_on_a_new_computer(browser: Browser, tmp_path: Path) -> None:
     with two(tmp_path) as ((anna, words), bo), ExitStack() as ends:
-        listed(anna, lot("Old bike"))
+        publish_listings(anna, listing_body("Old bike"))
         with settings(browser, anna) as page:
             file = download_backup(page, tmp_path)
         # This listing is not in the backup, so only a peer has it.
-        bo.wait_for_offer(*listed(anna, lot("Lamp")))
+        bo.wait_for_offer(*publish_listings(anna, listing_body("Lamp")))
         lost = anna.get("/v1/id")["author"]
         anna.kill()
 
@@ -199,10 +199,10 @@ def test_a_backup_restores_a_lost_node_on_a_new_computer(browser: Browser, tmp_p
         ends.callback(start.terminate)
         assert start.stdout
         page = ends.enter_context(browser.new_context(**PHONE, locale="en-GB")).new_page()
-        page.set_default_timeout(PATIENCE_MS)
+        page.set_default_timeout(TIMEOUT_MS)
         page.goto(re.findall(r"http://\S+", start.stdout.readline())[0])
         page.get_by_role("link", name="Restore my account").click()
-        is_sound(page, "begin-restore")
+        check_page(page, "begin-restore")
         page.get_by_label("No, not now").check()
         numbered = [f"{at}. {word.title()}," for at, word in enumerate(words.split(), 1)]
         restore_backup(page, file, " ".join([*numbered[:6], "7. Tomatoe", *numbered[7:]]))
@@ -215,19 +215,19 @@ def test_a_backup_restores_a_lost_node_on_a_new_computer(browser: Browser, tmp_p
 def test_restoring_a_backup_in_settings_replaces_a_running_nodes_data_and_keeps_the_old_ledger(
     browser: Browser, tmp_path: Path
 ) -> None:
-    with two(tmp_path) as ((anna, words), bo), browsing(browser, anna, **PHONE) as page:
+    with two(tmp_path) as ((anna, words), bo), open_web_ui(browser, anna, **PHONE) as page:
         anna.post("/v1/things", {"things": [{"product": {"name": "Drill"}, "amount": 1}]})
         open_settings(page)
         file = download_backup(page, tmp_path)
         anna.post(f"/v1/things/{anna.get('/v1/things')['things'][0]['id']}/forget")
-        bo.wait_for_offer(*listed(anna, lot("Lamp")))
+        bo.wait_for_offer(*publish_listings(anna, listing_body("Lamp")))
         before = anna.get("/v1/id")["author"]
         page.get_by_role("link", name="Restore a backup").click()
         restore_backup(page, Path(__file__), words)
         expect(page.get_by_role("alert")).to_contain_text("This file isn’t a passby backup.")
-        is_sound(page, "restore")
+        check_page(page, "restore")
         restore_backup(page, file, words)
-        is_sound(page, "restored")
+        check_page(page, "restored")
         finish_restore(page, "Lamp")
         page.get_by_role("main").get_by_role("link", name="Home").click()
         for link in ("Profile", "My items"):

@@ -7,7 +7,7 @@ from pathlib import Path
 from threading import Thread
 
 from playwright.sync_api import Browser, expect
-from tests.browser.street import browsing, neighbours
+from tests.browser.street import connected_nodes, open_web_ui
 
 from passby.node.home.browser_sessions import write_opening_page
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
@@ -40,7 +40,7 @@ def test_an_open_page_sends_its_cookie_to_no_other_program_on_the_same_port(
 
         def log_message(self, *_: object) -> None: ...
 
-    with neighbours(tmp_path, "Anna") as (anna,), browsing(browser, anna) as page:
+    with connected_nodes(tmp_path, "Anna") as (anna,), open_web_ui(browser, anna) as page:
         assert page.context.cookies() != []
         port = int(page.url.split(":")[2].strip("/"))
         anna.stop()

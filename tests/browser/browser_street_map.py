@@ -12,7 +12,7 @@ from urllib.parse import urljoin
 import pytest
 from playwright.sync_api import Browser, Page, expect
 from tests.browser.axe import run_axe
-from tests.browser.street import browsing, reload
+from tests.browser.street import open_web_ui, reload
 from tests.node.features.street_map.local_tiles import LocalTiles, local_tiles
 
 from passby.geo.cells import cell_at, cell_text, centre_of, parse_cell
@@ -70,7 +70,7 @@ def test_tiles_are_requested_only_after_consent_and_only_once(
     browser: Browser, street: list[LocalNode], tiles: LocalTiles
 ) -> None:
     offer(street, "Ladder")
-    with browsing(browser, street[0], viewport=PHONE) as page:
+    with open_web_ui(browser, street[0], viewport=PHONE) as page:
         go(page, MAP)
         expect(page.locator("svg.map")).to_be_visible()
         page.get_by_role("link", name="Show street map").click()
@@ -85,7 +85,7 @@ def test_tiles_are_requested_only_after_consent_and_only_once(
         downloaded = list(tiles.paths)
         assert len(downloaded) == page.locator(".streets canvas").count() > 0
 
-    with browsing(browser, street[0], viewport=PHONE) as page:  # with an empty browser cache
+    with open_web_ui(browser, street[0], viewport=PHONE) as page:  # with an empty browser cache
         go(page, MAP)
         wait_for_streets(page)
         assert tiles.paths == downloaded
@@ -107,7 +107,7 @@ def test_the_map_keeps_its_zoom_on_a_live_update_and_clicking_an_area_opens_its_
     south = (52.367, 4.884)
     offer(street, "Teapot")
     agree(street[0])
-    with browsing(browser, street[0], viewport=PHONE) as page:
+    with open_web_ui(browser, street[0], viewport=PHONE) as page:
         go(page, MAP)
         wait_for_streets(page)
         zoom_out = page.get_by_role("button", name="Zoom out")
@@ -145,7 +145,7 @@ def test_the_routes_page_and_the_listing_page_each_show_a_street_map(
     wish = {"side": "request", "name": "Trumpet", "unit": "H87", "amount": 1, "price": price}
     anna.post("/v1/wishes", {"lot": wish})
     lot = offer(street, "Trumpet", (52.375, 4.92))
-    with browsing(browser, anna, viewport=PHONE, color_scheme="dark") as page:
+    with open_web_ui(browser, anna, viewport=PHONE, color_scheme="dark") as page:
         go(page, "/routes")
         expect(page.locator("svg.map").get_by_text("Work")).to_be_visible()
         check(page, "map-route-hexagons")
@@ -184,7 +184,7 @@ def test_the_hexagon_map_and_the_street_map_both_fit_the_outermost_results_witho
         return box.width > 20 && box.left >= map.left && box.right <= map.right
             && box.top >= map.top && box.bottom <= map.bottom;
     })"""
-    with browsing(browser, street[0], viewport=PHONE) as page:
+    with open_web_ui(browser, street[0], viewport=PHONE) as page:
         go(page, f"{MAP}&q=banjo")
         assert page.locator("svg.map a").evaluate_all(are_inside) == [True] * 3
         check(page, "map-fit-hexagons")
@@ -200,14 +200,14 @@ def test_the_hexagon_map_stays_usable_if_the_tile_server_fails_or_javascript_is_
 ) -> None:
     offer(street, "Kettle")
     agree(street[0])
-    with browsing(browser, street[0], viewport=PHONE, java_script_enabled=False) as page:
+    with open_web_ui(browser, street[0], viewport=PHONE, java_script_enabled=False) as page:
         go(page, MAP)
         page.locator("svg.map a").first.click()
         expect(page).to_have_url(re.compile("cell="))
         assert tiles.requests == []
 
     tiles.status = 500
-    with browsing(browser, street[0], viewport=PHONE) as first:
+    with open_web_ui(browser, street[0], viewport=PHONE) as first:
         page = first.context.new_page()  # the page's failed requests are expected
         page.goto(urljoin(first.url, MAP))
         expect(page.get_by_text("The street map isn't available right now.")).to_be_visible()

@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 import pytest
 from playwright.sync_api import Browser, Page, expect
 from tests.browser.axe import run_axe
-from tests.browser.street import browsing
-from tests.node.web.every_state import do, listed, lot
+from tests.browser.street import open_web_ui
+from tests.node.web.every_state import listing_body, publish_listings, take_step
 
 from passby.node.lab.demo.local_cluster import LocalNode
 
@@ -44,7 +44,7 @@ class Person(NamedTuple):
         reader.node.wait_for_offer(listing)
         return listing
 
-    def sees(self, text: str) -> None:
+    def expect_text(self, text: str) -> None:
         expect(self.page.locator("main")).to_contain_text(text)
 
     def check_page(self) -> None:
@@ -63,23 +63,23 @@ class Person(NamedTuple):
 @pytest.fixture(scope="module")
 def people(browser: Browser, street: list[LocalNode]) -> Iterator[tuple[Person, Person]]:
     anna, bo = street
-    with browsing(browser, anna, **PHONE) as annas, browsing(browser, bo, **PHONE) as bos:
+    with open_web_ui(browser, anna, **PHONE) as annas, open_web_ui(browser, bo, **PHONE) as bos:
         yield Person(anna, annas), Person(bo, bos)
 
 
-def _listed(anna: Person, bo: Person, name: str, minor: int, **fields: Any) -> str:
+def publish_listing(anna: Person, bo: Person, name: str, minor: int, **fields: Any) -> str:
     price = {"minor": minor, "per_amount": 1, "currency": "EUR"}
-    (listing,) = listed(anna.node, lot(name, price=price, **fields))
+    (listing,) = publish_listings(anna.node, listing_body(name, price=price, **fields))
     bo.node.wait_for_offer(listing)
     return listing
 
 
-def _traded(anna: Person, bo: Person, listing: str, *steps: str) -> str:
+def open_trade(anna: Person, bo: Person, listing: str, *steps: str) -> str:
     """Have Bo request a listing, take `steps` through the API, and open the trade on both sides."""
     trade = str(bo.node.post("/v1/trades", {"lot": listing})["id"])
     anna.node.wait_for_trade(trade)
     for step in steps:
-        do(anna.node, bo.node, trade, step)
+        take_step(anna.node, bo.node, trade, step)
     for person in (anna, bo):
         person.open(f"/trade/{trade}")
     return trade
@@ -96,17 +96,17 @@ def test_accepting_the_sellers_counter_offer_sets_the_trade_price_but_not_the_li
     bo.page.get_by_label("Quantity").fill("1")
     bo.page.get_by_label("Your total offer").fill("45")
     bo.press("Send offer")
-    bo.sees("Your offer must be less than €45.")
+    bo.expect_text("Your offer must be less than €45.")
     bo.page.get_by_label("Your total offer").fill("35")
     bo.check_page()
     bo.press("Send offer")
-    bo.sees("You offered €35")
-    anna.sees("Bo offered €35")
+    bo.expect_text("You offered €35")
+    anna.expect_text("Bo offered €35")
     anna.check_page()
     anna.name_price("Make a counter-offer", "40", "Send counter-offer")
-    bo.sees("Counter-offer from Anna: €40")
+    bo.expect_text("Counter-offer from Anna: €40")
     bo.press("Accept €40")
-    bo.sees("Anna accepted at €40")
+    bo.expect_text("Anna accepted at €40")
     assert anna.node.get(f"/v1/trades/{bo.trade}")["legs"][0]["total_minor"] == 4000
     assert bo.node.get(f"/v1/lots/{listing}")["price"]["minor"] == 4500
 
@@ -115,12 +115,12 @@ def test_the_page_of_a_request_accepted_at_a_new_price_leads_to_the_replacement_
     people: tuple[Person, Person],
 ) -> None:
     anna, bo = people
-    request = _traded(anna, bo, _listed(anna, bo, "Desk", 4500))
+    request = open_trade(anna, bo, publish_listing(anna, bo, "Desk", 4500))
     bo.name_price("Make an offer", "40", "Send offer")
-    anna.sees("Bo offered €40")
+    anna.expect_text("Bo offered €40")
     anna.press("Accept €40")
-    anna.sees("You accepted at €40")
-    bo.sees("Anna accepted at €40")  # shown without a reload
+    anna.expect_text("You accepted at €40")
+    bo.expect_text("Anna accepted at €40")  # shown without a reload
     bo.open(f"/trade/{request}")
     live = bo.trade
     assert live != request
@@ -143,29 +143,31 @@ def test_a_deposit_is_displayed_and_can_be_agreed_paid_and_refunded(
     expect(anna.page.get_by_label("Deposit in")).to_have_value("20.00")
     listing = anna.publish(bo)
     bo.open(f"/thing/{listing}")
-    bo.sees("€20 deposit")
+    bo.expect_text("€20 deposit")
     bo.press("Ask to borrow")
     trade = bo.trade
-    do(anna.node, bo.node, trade, "accept")
+    take_step(anna.node, bo.node, trade, "accept")
     anna.open(f"/trade/{trade}")
-    bo.sees("Pay Anna a €20 deposit at pickup.")
+    bo.expect_text("Pay Anna a €20 deposit at pickup.")
     anna.press("I’ve received the deposit")
-    bo.sees("Anna has your €20 deposit.")
+    bo.expect_text("Anna has your €20 deposit.")
     for step in ("handover", "<return"):
-        do(anna.node, bo.node, trade, step)
-    anna.sees("Pay the €20 deposit back to Bo.")
+        take_step(anna.node, bo.node, trade, step)
+    anna.expect_text("Pay the €20 deposit back to Bo.")
     anna.check_page()
     anna.press("I’ve paid the deposit back")
-    bo.sees("Anna marked your €20 deposit as paid back.")
+    bo.expect_text("Anna marked your €20 deposit as paid back.")
     bo.press("I’ve got my deposit back")
-    anna.sees("Bo got the €20 deposit back.")
+    anna.expect_text("Bo got the €20 deposit back.")
 
 
 def test_a_buyers_complaint_is_declined_then_disputed_and_settled_with_a_discount(
     people: tuple[Person, Person],
 ) -> None:
     anna, bo = people
-    trade = _traded(anna, bo, _listed(anna, bo, "Eggs", 50, amount=6), "accept", "handover")
+    trade = open_trade(
+        anna, bo, publish_listing(anna, bo, "Eggs", 50, amount=6), "accept", "handover"
+    )
     bo.press("I have an issue", "link")
     bo.page.get_by_label("Less than agreed").check()
     bo.page.get_by_label("How much did you receive?").fill("4")
@@ -173,14 +175,14 @@ def test_a_buyers_complaint_is_declined_then_disputed_and_settled_with_a_discoun
     bo.page.get_by_label("Describe the issue").fill("Two were <b>broken</b>")
     bo.check_page()
     bo.press("Send to Anna")
-    anna.sees("Bo is asking for €1 off.")
-    anna.sees("Two were <b>broken</b>")
+    anna.expect_text("Bo is asking for €1 off.")
+    anna.expect_text("Two were <b>broken</b>")
     anna.check_page()
     anna.press("Decline")
     bo.press("Open a dispute")
-    anna.sees("Bo opened a dispute.")
+    anna.expect_text("Bo opened a dispute.")
     anna.press("Accept €1 off")
-    bo.sees("The new price is €2.")
+    bo.expect_text("The new price is €2.")
     anna.press("I’ve received €2")
     expect(anna.page.get_by_role("button", name="I’ve received")).to_have_count(0)
     shown = anna.node.get(f"/v1/trades/{trade}")
@@ -189,7 +191,9 @@ def test_a_buyers_complaint_is_declined_then_disputed_and_settled_with_a_discoun
 
 def test_a_damaged_item_is_returned_and_refunded(people: tuple[Person, Person]) -> None:
     anna, bo = people
-    trade = _traded(anna, bo, _listed(anna, bo, "Lamp", 1500), "accept", "handover", "paid")
+    trade = open_trade(
+        anna, bo, publish_listing(anna, bo, "Lamp", 1500), "accept", "handover", "paid"
+    )
     bo.press("I have an issue", "link")
     bo.page.get_by_label("Damaged").check()
     bo.page.get_by_label("Return the item").check()
@@ -199,7 +203,7 @@ def test_a_damaged_item_is_returned_and_refunded(people: tuple[Person, Person]) 
     expect(words).to_have_count(4)
     bo.page.locator("#code").fill(" ".join(words.all_inner_texts()))
     bo.page.locator("#code").press("Enter")
-    bo.sees("Anna owes you a refund of €15.")
+    bo.expect_text("Anna owes you a refund of €15.")
     anna.press("I’ve refunded €15")
     expect(bo.page.locator("#issue")).not_to_contain_text("owes you")
     assert bo.node.get(f"/v1/trades/{trade}")["debts"] == []
@@ -209,10 +213,10 @@ def test_a_gift_left_on_the_doorstep_can_be_marked_as_collected(
     people: tuple[Person, Person],
 ) -> None:
     anna, bo = people
-    trade = _traded(anna, bo, _listed(anna, bo, "Box of clothes", 0), "accept")
+    trade = open_trade(anna, bo, publish_listing(anna, bo, "Box of clothes", 0), "accept")
     anna.press("Mark as collected")
-    anna.sees("You marked this as collected. Bo hasn’t confirmed it.")
-    bo.sees("Anna marked this as collected.")
+    anna.expect_text("You marked this as collected. Bo hasn’t confirmed it.")
+    bo.expect_text("Anna marked this as collected.")
     bo.check_page()
     assert not bo.node.get(f"/v1/trades/{trade}")["legs"][0]["handed_over"]
     bo.press("Yes, I’ve collected it")
@@ -222,13 +226,13 @@ def test_a_gift_left_on_the_doorstep_can_be_marked_as_collected(
 
 def test_buyer_and_seller_can_agree_on_a_new_price_between_acceptance_and_handover(people):
     anna, bo = people
-    trade = _traded(anna, bo, _listed(anna, bo, "Dresser", 4000), "accept")
+    trade = open_trade(anna, bo, publish_listing(anna, bo, "Dresser", 4000), "accept")
     bo.page.locator("#step-price summary").click()
     bo.page.get_by_label("New total price").fill("35")
     bo.press("Suggest another price")
-    anna.sees("Bo suggested a new price: €35")
+    anna.expect_text("Bo suggested a new price: €35")
     anna.check_page()
     anna.press("Accept €35")
-    bo.sees("The price was changed from €40 to €35.")
-    do(anna.node, bo.node, trade, "handover")
-    anna.sees("Bo owes you €35")
+    bo.expect_text("The price was changed from €40 to €35.")
+    take_step(anna.node, bo.node, trade, "handover")
+    anna.expect_text("Bo owes you €35")

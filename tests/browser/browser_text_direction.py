@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser
-from tests.browser.street import PLACES, browsing, neighbours
+from tests.browser.street import PLACES, connected_nodes, open_web_ui
 
 NAME, TITLE = "נועה", "دراجة حمراء"
 
@@ -35,7 +35,7 @@ def test_text_that_follows_a_right_to_left_name_is_rendered_after_the_name(
     browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setitem(PLACES, NAME, (52.383, 4.884))
-    with neighbours(tmp_path, NAME, "Bo") as (noa, bo):
+    with connected_nodes(tmp_path, NAME, "Bo") as (noa, bo):
         price = {"minor": 500, "per_amount": 1, "currency": "EUR"}
         lot = {"side": "offer", "name": TITLE, "unit": "H87", "amount": 2, "price": price}
         (listed,) = noa.post("/v1/lots", {"lots": [lot]})["results"]
@@ -44,7 +44,7 @@ def test_text_that_follows_a_right_to_left_name_is_rendered_after_the_name(
         noa.wait_for_trade(trade)
         seen = []
         for home in (noa, bo):
-            with browsing(browser, home, viewport={"width": 390, "height": 844}) as page:
+            with open_web_ui(browser, home, viewport={"width": 390, "height": 844}) as page:
                 start = page.url
                 for path in ("", "near", f"thing/{listed['id']}", f"trade/{trade}", "messages"):
                     page.goto(start + path)

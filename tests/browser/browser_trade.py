@@ -6,12 +6,12 @@ import re
 
 import pytest
 from playwright.sync_api import Browser, Page, expect
-from tests.browser.street import browsing, reload
+from tests.browser.street import open_web_ui, reload
 
 from passby.node.lab.demo.local_cluster import LocalNode
 
 
-class Hand:
+class PageDriver:
     """Operates a page with the mouse, or with keyboard navigation and Enter."""
 
     def __init__(self, page: Page, *, by_keys: bool) -> None:
@@ -47,10 +47,10 @@ def test_an_item_is_offered_requested_handed_over_paid_and_rated(
     thing = {"clicks": "Garden bench", "keys": "Bread knife", "no script": "Road atlas"}[way]
     options = {"java_script_enabled": way != "no script"}
     with (
-        browsing(browser, anna_home, **options) as anna_page,
-        browsing(browser, bo_home, **options) as bo_page,
+        open_web_ui(browser, anna_home, **options) as anna_page,
+        open_web_ui(browser, bo_home, **options) as bo_page,
     ):
-        anna, bo = (Hand(page, by_keys=way == "keys") for page in (anna_page, bo_page))
+        anna, bo = (PageDriver(page, by_keys=way == "keys") for page in (anna_page, bo_page))
 
         anna.press("link", re.compile("^Add$"))
         anna.write("Title", thing)

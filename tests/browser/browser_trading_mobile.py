@@ -14,7 +14,7 @@ import zxingcpp
 from PIL import Image
 from playwright.sync_api import Browser, Page, expect
 from tests.browser.axe import run_axe
-from tests.browser.street import browsing, neighbours, publish_listing, reload
+from tests.browser.street import connected_nodes, open_web_ui, publish_listing, reload
 
 from passby.node.home.config import with_value
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
@@ -69,15 +69,15 @@ class Phone(NamedTuple):
 @pytest.fixture(scope="module")
 def both(browser: Browser, tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Phone]]:
     """Yield the phones of two connected users. Only the first, Anna, has set a bank account."""
-    with neighbours(tmp_path_factory.mktemp("j"), "Anna", "Bo") as (anna, bo):
+    with connected_nodes(tmp_path_factory.mktemp("j"), "Anna", "Bo") as (anna, bo):
         anna.stop()
         anna.home.write_config(with_value(anna.home.config_path.read_text(), "pay_to", IBAN))
         anna.start()
         anna.wait_until_up()
         _meet(anna, bo)
         with (
-            browsing(browser, anna, viewport=PHONE, permissions=CLIPBOARD) as hers,
-            browsing(browser, bo, viewport=PHONE, permissions=CLIPBOARD) as his,
+            open_web_ui(browser, anna, viewport=PHONE, permissions=CLIPBOARD) as hers,
+            open_web_ui(browser, bo, viewport=PHONE, permissions=CLIPBOARD) as his,
         ):
             yield [Phone(anna, hers), Phone(bo, his)]
 

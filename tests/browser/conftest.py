@@ -45,7 +45,7 @@ def full_browser(playwright: Playwright) -> Iterator[Browser]:
 @pytest.fixture(scope="module")
 def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[LocalNode]]:
     """Anna's and Bo's connected nodes, created per file so that file order does not matter."""
-    from tests.browser.street import neighbours
+    from tests.browser.street import connected_nodes
 
-    with neighbours(tmp_path_factory.mktemp("b"), "Anna", "Bo") as both:
+    with connected_nodes(tmp_path_factory.mktemp("b"), "Anna", "Bo") as both:
         yield both

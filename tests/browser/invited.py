@@ -13,9 +13,9 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 from playwright.sync_api import Browser, Page, expect, sync_playwright
-from tests.browser.street import PATIENCE_MS, chromium
+from tests.browser.street import TIMEOUT_MS, chromium
 from tests.node.features.guest_hosting.conftest import Operator
-from tests.node.web.own_certificate import write_certificate
+from tests.node.web.self_signed_certificate import write_certificate
 
 from passby.node.home.config import with_value
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
@@ -52,7 +52,7 @@ def offer(home: LocalNode, name: str, minor: int = 0, **more: Any) -> str:
 def new_phone(browser: Browser) -> Iterator[tuple[Page, list[str]]]:
     """Yield a page in a fresh browser context, and a list of the clicks made in it."""
     context = browser.new_context(**PHONE, locale="en-GB", ignore_https_errors=True)
-    context.set_default_timeout(PATIENCE_MS)
+    context.set_default_timeout(TIMEOUT_MS)
     clicks: list[str] = []
     context.expose_function("clicked", clicks.append)
     context.add_init_script("addEventListener('pointerdown', (one) => clicked(one.target.tagName))")

@@ -15,7 +15,7 @@ from threading import Thread
 from typing import Any, Final, Literal, cast
 
 from playwright.sync_api import Browser, Page
-from tests.browser.street import PATIENCE_MS
+from tests.browser.street import TIMEOUT_MS
 
 LAN_NAME: Final = "node.test"
 """A host name that the proxy maps to loopback. Browsers treat its pages as plain HTTP on a LAN."""
@@ -102,7 +102,7 @@ def mobile(browser: Browser, **options: Any) -> Iterator[tuple[Page, MobileNetwo
                 "bypass": "<-loopback>",
             },
         )
-        context.set_default_timeout(PATIENCE_MS)
+        context.set_default_timeout(TIMEOUT_MS)
         errors: list[str] = []
         context.on("weberror", lambda error: errors.append(f"{error.error} {error.error.stack}"))
         page = context.new_page()

@@ -23,7 +23,7 @@ from passby.geo.cells import cell_at, cell_text
 from passby.node.home.config import with_value
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
-PATIENCE_MS: Final = 60_000
+TIMEOUT_MS: Final = 60_000
 """A generous timeout for a busy machine. No browser test measures time."""
 PLACES: Final = {"Anna": (52.375, 4.884), "Bo": (52.3761, 4.8862), "Cleo": (52.3755, 4.885)}
 
@@ -37,14 +37,14 @@ def chromium(playwright: Playwright, *arguments: str, notifications: bool = Fals
     names = (*shell, "chromium", "chromium-browser", "google-chrome")
     program = next(filter(None, map(shutil.which, names)), None)
     assert program, "Chromium is missing; `make test-deps` installs it"
-    expect.set_options(timeout=PATIENCE_MS)
+    expect.set_options(timeout=TIMEOUT_MS)
     # An emulated GPU and V8's optimising compilers cost more than they save on short-lived pages.
     speed_flags = ("--disable-gpu", "--js-flags=--max-opt=1")
     return playwright.chromium.launch(executable_path=program, args=[*speed_flags, *arguments])
 
 
 @contextmanager
-def neighbours(folder: Path, *names: str) -> Iterator[list[LocalNode]]:
+def connected_nodes(folder: Path, *names: str) -> Iterator[list[LocalNode]]:
     """Run connected nodes for the duration of the block."""
     now_ms = time.time_ns() // 1_000_000
     with ExitStack() as ends:
@@ -68,13 +68,13 @@ def neighbours(folder: Path, *names: str) -> Iterator[list[LocalNode]]:
 
 
 @contextmanager
-def browsing(browser: Browser, home: LocalNode, **options: Any) -> Iterator[Page]:
+def open_web_ui(browser: Browser, home: LocalNode, **options: Any) -> Iterator[Page]:
     """Open a node's web UI, as `passby node open` does.
 
     On exit, assert that the page had no script errors and made no non-local requests.
     """
     context: BrowserContext = browser.new_context(**{"locale": "en-GB", **options})
-    context.set_default_timeout(PATIENCE_MS)
+    context.set_default_timeout(TIMEOUT_MS)
     asked: list[str] = []
     context.on("request", lambda request: asked.append(request.url))
     faults: list[str] = []

@@ -11,7 +11,7 @@ from typing import IO, Any
 
 from tests.container.image import Image
 from tests.polling import until
-from tests.routers.lab import AWAIT_S, Namespace
+from tests.routers.lab import TIMEOUT_S, Namespace
 
 BEGIN = """
 hostname "$1"
@@ -83,7 +83,7 @@ class Container:
         command = [*into, "--root", "--wd=/", *self._as_user(), *words]
         return subprocess.run(command, capture_output=True, text=True, check=False)
 
-    def says(self, *words: str) -> Any:
+    def run_json(self, *words: str) -> Any:
         """Run passby in the container, assert that it succeeds, and return its JSON output."""
         done = self.run("passby", *words, "--json")
         assert done.returncode == 0, (words, done.stdout, done.stderr)
@@ -106,4 +106,4 @@ class Container:
 
     def wait(self) -> int:
         """Wait until the container exits, and return its exit code."""
-        return self._process.wait(AWAIT_S)
+        return self._process.wait(TIMEOUT_S)

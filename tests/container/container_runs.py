@@ -67,37 +67,37 @@ def test_two_containers_trade_and_survive_being_recreated(
         )
         for each in (ada, bo):
             each.wait_until_healthy()
-        words = ada.says("device", "words")["words"]
+        words = ada.run_json("device", "words")["words"]
         assert len(words) == 24
         assert " ".join(words[:3]) not in (tmp_path / "log").read_text()
         assert "Read-only" in ada.run("mktemp", "--tmpdir=/var/tmp").stderr
 
-        bo.says("join", ada.run("passby", "invite").stdout.strip())
-        lot = ada.says("give", "Chairs", "--category", "home/chairs")["id"][:8]
+        bo.run_json("join", ada.run("passby", "invite").stdout.strip())
+        lot = ada.run_json("give", "Chairs", "--category", "home/chairs")["id"][:8]
         until(lambda: lot in bo.run("passby", "book").stdout)
-        mark = bo.says("propose", lot)["id"][:8]
+        mark = bo.run_json("propose", lot)["id"][:8]
         until(lambda: mark in ada.run("passby", "trade", "list").stdout)
-        ada.says("accept", mark)
-        code = until(lambda: bo.says("trade", "show", mark)["code"])
-        until(lambda: ada.says("trade", "show", mark)["legs"][0]["committed"])
-        ada.says("handover", mark, code)
-        until(lambda: bo.says("trade", "show", mark)["legs"][0]["handed_over"])
-        bo.says("receive", mark)
-        until(lambda: ada.says("trade", "show", mark)["state"] == "SETTLED")
+        ada.run_json("accept", mark)
+        code = until(lambda: bo.run_json("trade", "show", mark)["code"])
+        until(lambda: ada.run_json("trade", "show", mark)["legs"][0]["committed"])
+        ada.run_json("handover", mark, code)
+        until(lambda: bo.run_json("trade", "show", mark)["legs"][0]["handed_over"])
+        bo.run_json("receive", mark)
+        until(lambda: ada.run_json("trade", "show", mark)["state"] == "SETTLED")
 
         # A new container on the same volume has another host name, and can still sign.
         assert ada.stop() == 0
         ada = Container(image, homes[0], machines[0], "f00d", log)
         ada.wait_until_healthy()
-        ada.says("give", "A table", "--category", "home/tables")
+        ada.run_json("give", "A table", "--category", "home/tables")
 
         # Turning on guest hosting restarts the node without restarting the container.
         pid = ada.pid
-        ada.says("host", "on")
+        ada.run_json("host", "on")
         until(
             lambda: ada.run("passby", "host", "status", "--json").stdout.find('"running": true') > 0
         )
-        link = ada.says("host", "add", "Marta", "--anyway")["link"]
+        link = ada.run_json("host", "add", "Marta", "--anyway")["link"]
         machines[0].run(sys.executable, "-c", MOVE_IN, link, "Marta")
         assert ada.pid == pid
         assert ada.stop() == 0
@@ -116,6 +116,6 @@ def test_a_data_directory_of_an_earlier_version_is_upgraded(
         shutil.chown(home / "passby.db", kept.st_uid, kept.st_gid)
         ada = Container(image, home, machines[0], "b", log)
         ada.wait_until_healthy()
-        assert ada.says("upgrade")["kept_until_ms"]
-        ada.says("give", "Chairs", "--category", "home/chairs")
+        assert ada.run_json("upgrade")["kept_until_ms"]
+        ada.run_json("give", "Chairs", "--category", "home/chairs")
         assert ada.stop() == 0

@@ -135,7 +135,7 @@ def _run_copy_step(stages: dict[str, Image], image: Image, words: list[str]) -> 
         return
     if words != [".", "."]:
         raise ValueError(f"COPY {words} is not known here")
-    is_left_out = left_out((ROOT / ".dockerignore").read_text("utf-8"))
+    is_left_out = dockerignore_filter((ROOT / ".dockerignore").read_text("utf-8"))
     for path in files(ROOT):
         name = path.relative_to(ROOT).as_posix()
         if not is_left_out(name):
@@ -154,7 +154,7 @@ def files(folder: Path) -> Iterator[Path]:
             yield path
 
 
-def left_out(text: str) -> Callable[[str], bool]:
+def dockerignore_filter(text: str) -> Callable[[str], bool]:
     """Return a predicate for the files that a .dockerignore excludes. The last match wins.
 
     https://docs.docker.com/build/concepts/context/#dockerignore-files

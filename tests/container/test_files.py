@@ -8,7 +8,7 @@ import subprocess
 import tomllib
 from pathlib import Path
 
-from tests.container.image import ROOT, left_out, steps
+from tests.container.image import ROOT, dockerignore_filter, steps
 
 from passby.node.features.autostart.service_files import DAEMON_FILES_MAX, DAEMON_MEMORY_MAX
 from passby.node.features.guest_hosting.limits import HOST_ENDS_WITHIN_S
@@ -30,7 +30,7 @@ def test_container_limits_match_the_nodes_limits() -> None:
 
 
 def test_the_build_context_has_the_package_and_no_private_files() -> None:
-    is_left_out = left_out((ROOT / ".dockerignore").read_text("utf-8"))
+    is_left_out = dockerignore_filter((ROOT / ".dockerignore").read_text("utf-8"))
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
     needed = ["pyproject.toml", "constraints.txt", project["readme"], *project["license-files"]]
     needed += ["src/passby/node", "node/cli/web_ui_launch.py", "scripts/container.sh"]

@@ -16,7 +16,7 @@ from pathlib import Path
 import trio
 from tests.crash.feeder import IDS, NETWORK_ID
 from tests.crash.pipe import PipeNetwork
-from tests.ledger.authors import CELL, UNTIL_MS, Author, named
+from tests.ledger.authors import CELL, UNTIL_MS, Author, hash_of
 
 from passby.ledger.entry_drafts import Draft, OpenStock, ReserveStock, compose
 from passby.ledger.ingest import SignatureCheck
@@ -30,14 +30,14 @@ from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
 from passby.protocol.keys import SigningKey
 
-KEY = SigningKey(named("crash"))
+KEY = SigningKey(hash_of("crash"))
 
 
 def compose_next(view: View) -> list[Record]:
     """Return an offer or a reservation of the previous offer, plus a request, as one batch."""
     head = view.head(KEY.public)
     if head is None:
-        drafts = [Draft(EntryType.GENESIS, facts=(named("certificate"),))]
+        drafts = [Draft(EntryType.GENESIS, facts=(hash_of("certificate"),))]
     else:
         drafts = [Draft(EntryType.REQUEST, facts=(CELL, UNTIL_MS), payload=b"\x80" * 300)]
         lot = view.lot_at(KEY.public, head.seq)
@@ -50,7 +50,7 @@ def compose_next(view: View) -> list[Record]:
             reserve = Draft(
                 EntryType.RESERVE,
                 refs=(os.urandom(32), lot.lot_id),
-                facts=(UNTIL_MS, named("secret")),
+                facts=(UNTIL_MS, hash_of("secret")),
                 move=ReserveStock(lot.lot_seq, 4),
             )
             drafts.append(reserve)

@@ -19,9 +19,9 @@ from subprocess import CompletedProcess
 from typing import Any, Final
 from unittest.mock import MagicMock
 
-from tests.crash.damages import DAMAGES, OF_SOME
-from tests.crash.used_home import live_alone, live_together
-from tests.node.web.asking import ask, entered
+from tests.crash.damages import DAMAGES, FORMAT_SPECIFIC_DAMAGES
+from tests.crash.used_home import run_solo_commands, simulate_trading
+from tests.node.web.http_client import http_request, open_sign_in_link
 from tests.private_state import to_files
 from tests.shell import ForkedNode, run_passby
 
@@ -35,16 +35,16 @@ from passby.node.lab.demo.local_cluster import wait_for
 from passby.node.web.pages import PATHS
 from passby.protocol.errors import LocalError
 
-NEEDED: Final = frozenset(
+REQUIRED_FILES: Final = frozenset(
     {"passby.db", "certificate", "keys/ledger.key", "keys/transport.key", "keys/box.key"}
 )
 """Without these a node does not start, unless a damaged ledger can be repaired."""
-UNTOLD: Final = (
+UNREPORTED_PREFIXES: Final = (
     *("books.npz", "words.db", "daemon.lock", "pictures/", "learned/"),  # rebuilt automatically
     *("backups/", "mail/"),  # encrypted, so only the owner can detect damage
 )
 """Path prefixes of files whose damage need not be reported."""
-SPARE: Final = "worked.toml"
+FALLBACK_CONFIG: Final = "worked.toml"
 """The fallback for a damaged config.toml. The two are never damaged together."""
 ASKED: Final = {
     path for method, path, _ in routes(MagicMock()) if method == "GET" and "{" not in path
@@ -67,7 +67,7 @@ class DamagedHome:
     def __init__(self, folder: Path) -> None:
         self.looked_for = set[str]()
         """Every file that the node tried to open in its data directory."""
-        self.whole = live_together(folder, self.looked_for)
+        self.whole = simulate_trading(folder, self.looked_for)
         self.folder = folder / "home"
         self._home = Home(self.folder)
         self._log = folder / "log"
@@ -75,7 +75,7 @@ class DamagedHome:
         """The content of each damaged path before the node started."""
         with self.start({}) as node:
             assert node.is_up(), node.said()
-            live_alone(self.folder)
+            run_solo_commands(self.folder)
             self.refused = node.faults().keys()
             """Routes that fail even without damage, because they need parameters."""
             assert node.stop() == 0
@@ -98,8 +98,8 @@ class DamagedHome:
         shutil.copytree(self.whole, self.folder)
         self._unlock()
         for name, damage in damages.items():
-            (DAMAGES | OF_SOME)[damage](self.folder / name)
-        self.damaged = {name: lies_in(self.folder / name) for name in damages}
+            (DAMAGES | FORMAT_SPECIFIC_DAMAGES)[damage](self.folder / name)
+        self.damaged = {name: path_contents(self.folder / name) for name in damages}
         with self.again() as node:
             yield node
 
@@ -131,12 +131,12 @@ class DamagedHome:
         return run_passby("--home", str(self.folder), *words)
 
 
-def lies_in(path: Path) -> object:
+def path_contents(path: Path) -> object:
     """Return the contents of a file or directory, or the target of a symlink."""
     if path.is_symlink():
         return path.readlink()
     if path.is_dir():
-        return {one.name: lies_in(one) for one in path.iterdir()}
+        return {one.name: path_contents(one) for one in path.iterdir()}
     return path.read_bytes()
 
 
@@ -176,18 +176,18 @@ class StartedNode:
                 self.get(path)
             except LocalError as error:
                 found[path] = error.message
-        origin, cookie = entered(self._client.call("POST", "/v1/page")["link"])
+        origin, cookie = open_sign_in_link(self._client.call("POST", "/v1/page")["link"])
         for method, path, _ in PATHS:
             if method == "GET" and "{" not in path:
-                answer = ask(origin, path, Cookie=cookie)
+                answer = http_request(origin, path, Cookie=cookie)
                 if answer.status >= 400:
                     found[path] = str(answer.status)
         return found
 
     def page(self, path: str) -> str:
         """Return a page as its owner sees it."""
-        origin, cookie = entered(self._client.call("POST", "/v1/page")["link"])
-        return ask(origin, path, Cookie=cookie).page
+        origin, cookie = open_sign_in_link(self._client.call("POST", "/v1/page")["link"])
+        return http_request(origin, path, Cookie=cookie).page
 
     def notes(self) -> str:
         """Return the notes in the node's status as one text."""
@@ -202,7 +202,7 @@ class StartedNode:
 def _main() -> None:
     with tempfile.TemporaryDirectory(prefix="pb-") as folder:
         home = DamagedHome(Path(folder))
-        files = [name for name in home.files if name not in {*NEEDED, SPARE}]
+        files = [name for name in home.files if name not in {*REQUIRED_FILES, FALLBACK_CONFIG}]
         for seed in range(int(sys.argv[1]) if len(sys.argv) > 1 else 20):
             dice = Random(seed)
             damages = {

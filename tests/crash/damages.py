@@ -142,5 +142,5 @@ DAMAGES: Final[dict[str, Callable[[Path], None]]] = {
     "folder": _folder,
     "dangling": lambda path: _link(path, "/nowhere/at/all"),
 }
-OF_SOME: Final = {"head": _advance_head, "far": _scale_numbers}
+FORMAT_SPECIFIC_DAMAGES: Final = {"head": _advance_head, "far": _scale_numbers}
 """Damage that applies only to the ledger or only to JSON files, by name."""

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import trio
 from tests.crash.pipe import PipeNetwork
-from tests.ledger.authors import Author, named
+from tests.ledger.authors import Author, hash_of
 
 from passby.ledger.ingest import SignatureCheck
 from passby.node.clock import machine_clock
@@ -23,9 +23,9 @@ from passby.node.storage.writer_thread import open_storage
 from passby.node.sync.replication import Replication
 from passby.protocol.keys import SigningKey
 
-KEY = SigningKey(named("feeder"))
+KEY = SigningKey(hash_of("feeder"))
 IDS = ("a feeder", "b fed")
-NETWORK_ID = named("network")
+NETWORK_ID = hash_of("network")
 ENTRIES = 20
 
 

@@ -13,7 +13,7 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
-from tests.crash.healing import Case, Healing, but_erasures, contents, findings
+from tests.crash.ledger_repair import Case, RepairedNode, contents, findings, without_erasures
 
 from passby.node.storage.repair import mend
 
@@ -60,13 +60,13 @@ def check(case: Case, seed: int) -> tuple[str, str, int]:
     done = damage(path, random.Random(seed))
     verdict = "found" if findings(path) != case.said else _check_undetected_damage(case, path)
     salvaged = mend(path).salvaged
-    healing = Healing(path, case.own)
+    healing = RepairedNode(path, case.own)
     try:
         fetched = healing.sync_from(case.peer)
         held, whole = contents(healing.store), case.whole
         if not salvaged.entries:
             # The schema was unreadable, so the record of local erasures is lost too.
-            held, whole = but_erasures(held), but_erasures(whole)
+            held, whole = without_erasures(held), without_erasures(whole)
         assert held == whole, f"{seed}: {done}: not what it was"
         assert healing.writer.refusal is None, f"{seed}: {done}: {healing.writer.refusal}"
         assert healing.store.integrity() == []
@@ -81,7 +81,7 @@ def _check_undetected_damage(case: Case, path: Path) -> str:
 
     Return "harmless" or "older", respectively.
     """
-    node = Healing(path, case.own)
+    node = RepairedNode(path, case.own)
     try:
         held = contents(node.store)
         if held == case.whole:

@@ -5,9 +5,15 @@ from __future__ import annotations
 import json
 
 import pytest
-from tests.crash.damaged_home import NEEDED, SPARE, UNTOLD, DamagedHome, lies_in
+from tests.crash.damaged_home import (
+    FALLBACK_CONFIG,
+    REQUIRED_FILES,
+    UNREPORTED_PREFIXES,
+    DamagedHome,
+    path_contents,
+)
 from tests.crash.damages import DAMAGES
-from tests.crash.used_home import live_on
+from tests.crash.used_home import run_more_commands
 
 from passby.node.home.corrupt_files import all_aside
 from passby.node.lab.demo.local_cluster import wait_for
@@ -54,7 +60,7 @@ def test_the_sample_data_directory_has_every_file_that_a_node_tries_to_open(
 def test_a_node_starts_without_its_unreadable_files_and_reports_them(
     home: DamagedHome, damage: str
 ) -> None:
-    damaged = set(home.files) - NEEDED - {SPARE}
+    damaged = set(home.files) - REQUIRED_FILES - {FALLBACK_CONFIG}
     with home.start(dict.fromkeys(damaged, damage)) as node:
         assert node.is_up(), node.said()
         wrong, notes, page = node.faults(), node.notes(), node.page("/")
@@ -62,19 +68,21 @@ def test_a_node_starts_without_its_unreadable_files_and_reports_them(
         assert "Traceback" not in node.said()
     # This route cannot list the required witnesses if their policy is unreadable.
     assert wrong.keys() - home.refused <= {"/v1/witnesses"}, wrong
-    unnamed = {name for name in damaged if name not in notes and not name.startswith(UNTOLD)}
+    unnamed = {
+        name for name in damaged if name not in notes and not name.startswith(UNREPORTED_PREFIXES)
+    }
     assert unnamed <= UNSEEN.get(damage, set()), notes
     assert "(some of your data)" not in notes
     assert "Some files can’t be read" in page
     for one in all_aside(home.folder):
-        assert lies_in(one.path) == home.damaged[one.name], one
+        assert path_contents(one.path) == home.damaged[one.name], one
     with home.again(unlocked=True) as node:
         assert node.is_up(), node.said()
         checks = node.get("/v1/doctor")["checks"]
         (files,) = (check for check in checks if check["name"] == "files")
         for aside in home.aside():
             assert aside in files["detail"]
-        live_on(home.folder)
+        run_more_commands(home.folder)
         assert not any(name.endswith("-2") for name in home.aside())
 
 
@@ -100,7 +108,7 @@ def test_the_startup_scan_repairs_a_wrong_chain_head_in_the_ledger(
 
 
 @pytest.mark.e2e
-@pytest.mark.parametrize("name", sorted(NEEDED - {"passby.db"}))
+@pytest.mark.parametrize("name", sorted(REQUIRED_FILES - {"passby.db"}))
 def test_a_missing_key_is_reported_with_its_file_and_a_fix(home: DamagedHome, name: str) -> None:
     for damage in ("noise", "dangling"):
         with home.start({name: damage}) as node:

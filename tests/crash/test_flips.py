@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 from tests.crash.flips import check
-from tests.crash.healing import Case, Healing, contents, findings
+from tests.crash.ledger_repair import Case, RepairedNode, contents, findings
 
 from passby.node.storage.repair import mend
 
@@ -28,7 +28,7 @@ def test_repairing_a_healthy_ledger_changes_nothing(case: Case) -> None:
     path = case.killed("sound")
     mended = mend(path)
     assert mended.salvaged.unreadable == 0
-    healed = Healing(path, case.own)
+    healed = RepairedNode(path, case.own)
     assert contents(healed.store) == case.whole
     assert healed.writer.refusal is None
     healed.close()
@@ -48,7 +48,7 @@ def test_a_node_that_lost_its_own_chain_refuses_appends_until_it_is_resynced(cas
     path.write_bytes(b"")
     path.with_name(path.name + "-wal").unlink()
     mend(path)
-    node = Healing(path, case.own)
+    node = RepairedNode(path, case.own)
     assert node.writer.refusal is not None
     assert node.sync_from(case.peer) > 0
     assert node.writer.refusal is None
@@ -63,7 +63,7 @@ def test_a_ledger_with_a_truncated_write_ahead_log_refuses_appends_until_it_is_r
         path = case.killed(f"cut-{at}")
         log = path.with_name(path.name + "-wal")
         log.write_bytes(log.read_bytes()[:at])
-        node = Healing(path, case.own)
+        node = RepairedNode(path, case.own)
         own = node.store.head(case.own)
         whole = case.whole[case.own][0]
         assert (node.writer.refusal is None) == (own == whole)
@@ -75,7 +75,7 @@ def test_a_ledger_with_a_truncated_write_ahead_log_refuses_appends_until_it_is_r
 
 def test_a_damaged_chain_is_truncated_and_fetched_again_while_the_node_runs(case: Case) -> None:
     path = case.killed("running")
-    node = Healing(path, case.own)
+    node = RepairedNode(path, case.own)
     store = node.store
     for number, (author, (head, *_)) in enumerate(case.whole.items()):
         place = store._number(author) << 32 | head.seq // 2

@@ -129,7 +129,7 @@ _OTHERS: Final = {
 """Files written by the user, left by an older release, or created only by external traffic."""
 
 
-def live_together(folder: Path, asked: set[str]) -> Path:
+def simulate_trading(folder: Path, asked: set[str]) -> Path:
     """Have Ann trade with Ben and Cem for two days, and return her data directory.
 
     Args:
@@ -256,7 +256,7 @@ async def _advance_clock(seconds: float) -> None:
     await trio.sleep(20)
 
 
-def live_alone(home: Path) -> None:
+def run_solo_commands(home: Path) -> None:
     """Run the commands that need no peer against a node on this data directory."""
     folder = home.parent
     Image.new("RGB", (120, 90), "red").save(folder / "photo.png")
@@ -269,7 +269,7 @@ def live_alone(home: Path) -> None:
     node.call("POST", "/v1/sensors", body={"sensor": found[0]["sensor"]})
 
 
-def live_on(home: Path) -> None:
+def run_more_commands(home: Path) -> None:
     """Run more CLI commands against the node at `home`, so that each component writes again."""
     _run_commands(home, _LATER, home.parent)
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import msgspec
 from tests.node.pictures.test_held_photos import publish_photo, with_photos
-from tests.node.strangers import story, visit, write
+from tests.node.strangers import online_session, send_message, simulated_test
 
 from passby.ledger.side_databases import ValueStore
 from passby.node.daemon._photo_wiring import make_pictures
@@ -24,7 +24,7 @@ ARCHIVE = Path(__file__).with_name("format_4.tar.xz")
 DATABASES = {"Holder": ("Hub/mail/mail.db", "Hub/delivery.db"), "Buyer": ("Ben/delivery.db",)}
 
 
-@story
+@simulated_test
 async def test_every_record_in_the_format_4_mail_and_delivery_databases_is_loaded(
     world, ann, ben, monkeypatch
 ):
@@ -58,18 +58,18 @@ async def test_every_record_in_the_format_4_mail_and_delivery_databases_is_loade
     assert loaded == stored
 
 
-@story
+@simulated_test
 async def write_sample(world, ann, ben, setup):
     with_photos(world)
-    async with visit(ann) as node:
+    async with online_session(ann) as node:
         lot, _ = await publish_photo(node)
-    async with visit(ben):
-        write(ben, ann, lot)
-    async with visit(ann):
+    async with online_session(ben):
+        send_message(ben, ann, lot)
+    async with online_session(ann):
         pass
-    async with visit(ben) as node:
+    async with online_session(ben) as node:
         trade = await node.trading.trade_service.propose(lot, None)
-        write(ben, ann, trade.id, "At six?")
+        send_message(ben, ann, trade.id, "At six?")
         node.part(UnsentSteps)._seqs.put(trade.id, trade.propose.seq)
     world.hub.node.mailbox_server.room.close()
     world.hub.node._delivery_maps.close()

@@ -95,7 +95,7 @@ LOOKS = re.compile(
 )
 """Read-only commands, which are repeated because entries take a moment to sync."""
 
-PATIENCE_S = 30.0
+TIMEOUT_S = 30.0
 """How long to wait for the output to match the page."""
 QUIET_S = 3.0
 """Output that has not changed for this long is final."""
@@ -143,7 +143,7 @@ class Person:
         return new | {(head["author"], head["seq"]) for head in heads} if peers else None
 
 
-class Story:
+class PageReplay:
     """The state of a page's replay: its users, and the mapping of generated values."""
 
     def __init__(self, folder: Path, patience_s: float) -> None:
@@ -213,7 +213,9 @@ class Story:
             self.learn("\n".join(shown), printed)
             told = self.there(printed).splitlines()
             was_refused = bool(code) and printed.startswith(REFUSED)
-            if _alike(shown, told) and was_refused == bool(shown and shown[0].startswith(REFUSED)):
+            if _output_matches(shown, told) and was_refused == bool(
+                shown and shown[0].startswith(REFUSED)
+            ):
                 return shown
             now_s = time.monotonic()
             if _plain(printed) != last:
@@ -322,7 +324,7 @@ def _plain(text: str) -> str:
     return text
 
 
-def _alike(shown: list[str], told: list[str]) -> bool:
+def _output_matches(shown: list[str], told: list[str]) -> bool:
     """Return whether the output matches the page, ignoring volatile and omitted parts."""
     wanted = "\n".join(
         ".*" if line.strip() == CUT else re.escape(_plain(line).strip()) for line in shown
@@ -339,17 +341,17 @@ def _elide_like_page(shown: list[str], told: list[str]) -> list[str]:
     return [*told[: cuts[0]], shown[cuts[0]], *told[len(told) - after :]]
 
 
-def refreshed(page: str, *, patience_s: float = PATIENCE_S) -> str:
+def refreshed(page: str, *, patience_s: float = TIMEOUT_S) -> str:
     """Replay a page and return it with the real output."""
     with tempfile.TemporaryDirectory(prefix="pb-") as folder:
-        story = Story(Path(folder), patience_s)
+        story = PageReplay(Path(folder), patience_s)
         try:
             return "\n".join(replay_lines(story, page.split("\n")))
         finally:
             story.end()
 
 
-def replay_lines(story: Story, lines: list[str]) -> Iterator[str]:
+def replay_lines(story: PageReplay, lines: list[str]) -> Iterator[str]:
     """Yield the lines of a page, with the replayed output in its blocks."""
     comment = ""
     at = 0
@@ -378,7 +380,7 @@ def replay_lines(story: Story, lines: list[str]) -> Iterator[str]:
         at, comment = end + 1, ""
 
 
-def _scene(story: Story, block: list[str]) -> Iterator[str]:
+def _scene(story: PageReplay, block: list[str]) -> Iterator[str]:
     at = 0
     while at < len(block):
         prompt = PROMPT.match(block[at])
@@ -405,7 +407,7 @@ def main() -> int:
     for path in asked.pages:
         begun_s = time.monotonic()
         before = path.read_text(encoding="utf-8")
-        after = refreshed(before, patience_s=QUIET_S if asked.write else PATIENCE_S)
+        after = refreshed(before, patience_s=QUIET_S if asked.write else TIMEOUT_S)
         took = f"{time.monotonic() - begun_s:.0f} s"
         if after == before:
             print(f"{path}: as it is printed, {took}")

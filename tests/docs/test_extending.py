@@ -44,7 +44,7 @@ def test_the_example_feature_adds_a_route_a_command_and_a_page(tmp_path, monkeyp
         assert 'href="/bins"' in browser.get("/node").page
         assert 'value="Tuesday"' in browser.get("/bins").page
         assert browser.post("/bins", day=" ").status == 422
-        assert browser.post("/bins", day="Friday").goes_to == "/bins"
+        assert browser.post("/bins", day="Friday").location == "/bins"
         assert node.get("/v1/bins") == {"day": "Friday"}
     finally:
         node.stop()

@@ -17,17 +17,17 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from tests.docs.replay import PATIENCE_S, ROOT, Person, Story, replay_lines
-from tests.node.web.asking import ask, entered
+from tests.docs.replay import ROOT, TIMEOUT_S, PageReplay, Person, replay_lines
+from tests.node.web.http_client import http_request, open_sign_in_link
 
 UNSHARE = ("unshare", "--net", "--map-root-user", "sh", "-c", 'ip link set lo up && exec "$@"', "-")
 
 
-class Terminals(Story):
+class Terminals(PageReplay):
     """One shell environment per prompt, all for the same Unix user."""
 
     def __init__(self, folder):
-        super().__init__(folder, PATIENCE_S)
+        super().__init__(folder, TIMEOUT_S)
         self.exports = {}
 
     def play(self, who, typed, shown):
@@ -53,10 +53,10 @@ class Terminals(Story):
 
 def set_up_in_the_browser(command):
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as start:
-        origin, cookie = entered(re.search(r"http://\S+", start.stdout.readline())[0])
-        assert ask(origin, "/", Cookie=cookie).status == 200
+        origin, cookie = open_sign_in_link(re.search(r"http://\S+", start.stdout.readline())[0])
+        assert http_request(origin, "/", Cookie=cookie).status == 200
         form = {"name": "Reader", "place": "Haarlem", "written": "on"}
-        response = ask(origin, "/", form, Cookie=cookie)
+        response = http_request(origin, "/", form, Cookie=cookie)
         if response.status >= 400:
             start.kill()
         start.communicate()

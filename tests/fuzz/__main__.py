@@ -13,8 +13,8 @@ import sys
 import time
 from pathlib import Path
 
-from tests.fuzz.machine import Finding, answer, for_s, fuzz
-from tests.fuzz.registry import everything
+from tests.fuzz.fuzzer import Finding, fuzz, normalised_response, time_limit
+from tests.fuzz.registry import all_targets
 
 
 def main() -> int:
@@ -25,7 +25,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=None, help="drawn from the clock when absent")
     parser.add_argument("--again", type=Path, help="read what was found once more")
     asked = parser.parse_args()
-    known = {target.name: target for target in everything()}
+    known = {target.name: target for target in all_targets()}
     if not asked.targets or not set(asked.targets) <= {*known, "all"}:
         print("targets:", *known, "all", sep="\n  ")
         return 2
@@ -34,11 +34,11 @@ def main() -> int:
     found = 0
     for name in names:
         if asked.again is not None:
-            print(name, answer(known[name], asked.again.read_bytes()))
+            print(name, normalised_response(known[name], asked.again.read_bytes()))
             continue
         started_s = time.monotonic()
         try:
-            tally = fuzz(known[name], seed, for_s(asked.seconds))
+            tally = fuzz(known[name], seed, time_limit(asked.seconds))
         except Finding as finding:
             found += 1
             digest = hashlib.sha256(finding.data).hexdigest()[:12]

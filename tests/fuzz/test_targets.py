@@ -8,8 +8,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from tests.fuzz.machine import Tally, answer, changed, fuzz
-from tests.fuzz.registry import everything
+from tests.fuzz.fuzzer import FuzzStats, fuzz, mutate, normalised_response
+from tests.fuzz.registry import all_targets
 from tests.fuzz.target import Target
 
 from passby.node.features.rides.tracks import read_trips
@@ -54,13 +54,13 @@ def parser_names() -> set[str]:
 
 @pytest.mark.slow
 def test_every_decoder_and_parser_is_fuzzed() -> None:
-    covered = {name for target in everything() for name in target.covers}
+    covered = {name for target in all_targets() for name in target.covers}
     missing = parser_names() - covered - _WRAPPERS - _REQUESTS
     assert not missing, "give each a Target in tests/fuzz"
 
 
 def test_no_fuzz_target_names_a_parser_that_no_longer_exists() -> None:
-    for name in {name for target in everything() for name in target.covers}:
+    for name in {name for target in all_targets() for name in target.covers}:
         module, _, function = name.rpartition(".")
         path = ROOT.joinpath(*module.split("."))
         file = path.with_suffix(".py") if path.with_suffix(".py").exists() else path / "__init__.py"
@@ -68,12 +68,12 @@ def test_no_fuzz_target_names_a_parser_that_no_longer_exists() -> None:
 
 
 def test_fuzz_target_names_are_unique() -> None:
-    names = [target.name for target in everything()]
+    names = [target.name for target in all_targets()]
     assert len(names) == len(set(names))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("target", everything(), ids=[one.name for one in everything()])
+@pytest.mark.parametrize("target", all_targets(), ids=[one.name for one in all_targets()])
 def test_mutated_input_is_parsed_or_refused_with_a_readable_error(target: Target) -> None:
     runs = RUNS // 30 if target.name in SLOW else RUNS
     tally = fuzz(target, 1, up_to(runs))
@@ -81,7 +81,7 @@ def test_mutated_input_is_parsed_or_refused_with_a_readable_error(target: Target
     assert any(said.startswith("ok") for said in tally.answers), "no valid case is read"
 
 
-def up_to(runs: int) -> Callable[[Tally], bool]:
+def up_to(runs: int) -> Callable[[FuzzStats], bool]:
     return lambda tally: tally.runs < runs
 
 
@@ -90,7 +90,7 @@ def test_the_fuzzer_finds_a_bug_in_a_fragile_parser() -> None:
         return data.index(b"k")
 
     target = Target("fragile", fragile, None, (b"broken",))
-    assert answer(target, b"k").startswith("ok")
+    assert normalised_response(target, b"k").startswith("ok")
     with pytest.raises(Exception, match="fragile"):
         fuzz(target, 1, up_to(5000))
 
@@ -98,9 +98,9 @@ def test_the_fuzzer_finds_a_bug_in_a_fragile_parser() -> None:
 def test_the_fuzzer_generates_the_same_mutations_for_the_same_seed() -> None:
     import random
 
-    (target,) = [one for one in everything() if one.name == "payload-offer"]
+    (target,) = [one for one in all_targets() if one.name == "payload-offer"]
     tried = [
-        [changed(target.cases[0], target, list(target.cases), random.Random(n)) for n in range(50)]
+        [mutate(target.cases[0], target, list(target.cases), random.Random(n)) for n in range(50)]
         for _ in range(2)
     ]
     assert tried[0] == tried[1]

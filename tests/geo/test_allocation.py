@@ -7,7 +7,7 @@ from typing import Any
 
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.geo.lots_made import NOW_MS, hash_of, offer, request
+from tests.geo.listing_builders import NOW_MS, hash_of, offer, request
 
 from passby.geo.allocation import AuctionBid, around, common_points, floors, share, suggest, takes
 from passby.geo.book_lots import Side

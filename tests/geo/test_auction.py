@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.geo.lots_made import hash_of
+from tests.geo.listing_builders import hash_of
 
 from passby.geo.auction import STEP, BiddingStrategy, FirstCome, Moves, Queue
 

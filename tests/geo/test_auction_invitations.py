@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.geo.lots_made import hash_of
+from tests.geo.listing_builders import hash_of
 
 from passby.geo.auction import Auctioneer, BidStatus, Invited, Lapsed, amounts_of
 

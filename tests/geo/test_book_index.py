@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.geo.lots_made import HOME, NOW_MS, lots, offer, request
+from tests.geo.listing_builders import HOME, NOW_MS, lots, offer, request
 
 from passby.geo.book_index import EVERYTHING, filter_by_unit_and_price, marked, marked_rows
 from passby.geo.book_lots import BookLot, Side

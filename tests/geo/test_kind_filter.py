@@ -2,7 +2,7 @@
 
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.geo.lots_made import HOME
+from tests.geo.listing_builders import HOME
 from tests.geo.test_product_kinds import named
 
 from passby.geo import kind_filter

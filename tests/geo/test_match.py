@@ -8,8 +8,18 @@ import msgspec
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.geo.lots_made import DAY_MS, GTINS, HOME, HOUR_MS, NOW_MS, hash_of, lots, offer, request
-from tests.geo.lots_made import places as near_home
+from tests.geo.listing_builders import (
+    DAY_MS,
+    GTINS,
+    HOME,
+    HOUR_MS,
+    NOW_MS,
+    hash_of,
+    lots,
+    offer,
+    request,
+)
+from tests.geo.listing_builders import places as near_home
 
 from passby.geo.book_lots import Side, to_book_lot
 from passby.geo.categories import (

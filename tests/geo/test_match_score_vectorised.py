@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
-from tests.geo.lots_made import NOW_MS, lots, offer, places, request
+from tests.geo.listing_builders import NOW_MS, lots, offer, places, request
 
 from passby.geo.book_index import subtree_label
 from passby.geo.book_lots import BookLot, Side

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 from tests.examples import examples
-from tests.geo.lots_made import (
+from tests.geo.listing_builders import (
     DAY_MS,
     GTINS,
     HOME,

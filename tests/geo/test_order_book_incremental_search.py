@@ -6,7 +6,7 @@ from collections.abc import Callable
 from unittest.mock import patch
 
 import pytest
-from tests.geo.lots_made import NOW_MS, offer, request
+from tests.geo.listing_builders import NOW_MS, offer, request
 
 from passby.geo import match
 from passby.geo.book_lots import Side

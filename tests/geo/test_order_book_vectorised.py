@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 
 import pytest
-from tests.geo.lots_made import DAY_MS, NOW_MS, offer, request
+from tests.geo.listing_builders import DAY_MS, NOW_MS, offer, request
 
 from passby.geo import allocation, match, match_score_vectorised
 from passby.geo.book_lots import BookLot, Side

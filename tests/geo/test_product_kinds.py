@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from msgspec import structs
-from tests.geo.lots_made import HOME, NOW_MS, hash_of, lot, lots
+from tests.geo.listing_builders import HOME, NOW_MS, hash_of, lot, lots
 
 from passby.geo.allocation import suggest
 from passby.geo.book_index import EVERYTHING

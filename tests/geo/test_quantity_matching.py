@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from msgspec.structs import replace
-from tests.geo.lots_made import NOW_MS, offer, request
+from tests.geo.listing_builders import NOW_MS, offer, request
 
 from passby.geo.book_lots import BookLot, Side
 from passby.geo.match import matches_for_offer, matches_for_request

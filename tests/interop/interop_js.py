@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.cli.neighbours import AWAIT_S, Capture, Neighbour
+from tests.node.cli.neighbours import TIMEOUT_S, Capture, Neighbour
 from tests.polling import until
 
 from passby.node.lab.bench import mesh, mesh_js
@@ -50,7 +50,7 @@ class JsPeer:
         """Read output until `event` appears with the fields in `more`. Events come in any order."""
         wanted = {"event": event, **more}
         # The peer never times out by itself, so killing it is what ends this read.
-        patience = threading.Timer(AWAIT_S, self.process.kill)
+        patience = threading.Timer(TIMEOUT_S, self.process.kill)
         patience.start()
         try:
             while not any(wanted.items() <= line.items() for line in self.said):
@@ -61,14 +61,14 @@ class JsPeer:
             patience.cancel()
 
     def end(self) -> None:
-        self.process.communicate(timeout=AWAIT_S)
+        self.process.communicate(timeout=TIMEOUT_S)
         assert self.process.returncode == 0
 
 
 @pytest.fixture(params=["gossip", "sync"])
 def juno(anna: Neighbour, request: pytest.FixtureRequest, capsys: Capture) -> Iterator[JsPeer]:
     """Yield the JavaScript peer, joined by invite. The parameter selects how offers are sent."""
-    invite = anna.shows(capsys, "invite").strip().splitlines()[-1]
+    invite = anna.run_text(capsys, "invite").strip().splitlines()[-1]
     juno = JsPeer(invite, request.param, "Plums of Juno")
     try:
         yield juno
@@ -81,20 +81,22 @@ def test_a_js_peer_joins_reads_an_offer_and_publishes_one_that_a_node_accepts(
     anna: Neighbour, juno: JsPeer, capsys: Capture
 ) -> None:
     fluid = ["Brake fluid", "--amount", "473ml", "--price", "2EUR", "--category", "fluids"]
-    anna.says(capsys, "offer", *fluid)
+    anna.run_json(capsys, "offer", *fluid)
 
     juno.wait_for_event("joined", answer=0)
     juno.wait_for_event("read", name="Brake fluid", unit="MLT", amount=473)
 
     booked = until(
-        lambda: [lot for lot in anna.says(capsys, "book")["lots"] if lot["name"] == "Plums of Juno"]
+        lambda: [
+            lot for lot in anna.run_json(capsys, "book")["lots"] if lot["name"] == "Plums of Juno"
+        ]
     )
     assert [lot["remaining"] for lot in booked] == [1000]
-    assert anna.says(capsys, "audit")["findings"] == []
+    assert anna.run_json(capsys, "audit")["findings"] == []
 
     # The JavaScript peer is still connected, and receives new entries.
-    assert len(anna.says(capsys, "peers")["peers"]) == 1
-    anna.says(capsys, "offer", "Fresh eggs", "--price", "1EUR", "--category", "food")
+    assert len(anna.run_json(capsys, "peers")["peers"]) == 1
+    anna.run_json(capsys, "offer", "Fresh eggs", "--price", "1EUR", "--category", "food")
     juno.wait_for_event("heard" if juno.way == "gossip" else "read", name="Fresh eggs")
     juno.end()
 

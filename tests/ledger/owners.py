@@ -26,7 +26,7 @@ FLUID = Product(name="Brake fluid DOT 4", unit=Unit.MILLILITRE)
 
 
 @dataclass
-class Held:
+class OwnedItem:
     """An owned item, with the entries that prove its provenance."""
 
     steps: list[LifeStep]
@@ -43,37 +43,37 @@ class Owner:
 
     def __init__(self, name: str) -> None:
         self.party = Party(name)
-        self.things: list[Held] = []
+        self.things: list[OwnedItem] = []
         self._drawn = 0
 
     def salt(self) -> bytes:
         self._drawn += 1
         return digest("salt", self.party.name, self._drawn)[:16]
 
-    def register(self, amount: int) -> Held:
+    def register(self, amount: int) -> OwnedItem:
         step = next_step(None, 1, ItemEventKind.REGISTERED, FLUID, self.salt(), amount=amount)
-        self.things.append(Held([step]))
+        self.things.append(OwnedItem([step]))
         return self.things[-1]
 
     def happened(
-        self, held: Held, kind: ItemEventKind, amount: int = 0, refs: tuple[bytes, ...] = ()
+        self, held: OwnedItem, kind: ItemEventKind, amount: int = 0, refs: tuple[bytes, ...] = ()
     ) -> None:
         steps = held.steps
         step = next_step(steps[-1].id, 2, kind, Detail(), self.salt(), amount=amount, refs=refs)
         replay_item_events([*steps, step])
         steps.append(step)
 
-    def merge(self, held: Held, more: Held) -> None:
+    def merge(self, held: OwnedItem, more: OwnedItem) -> None:
         gone = more.life
         self.happened(held, ItemEventKind.MERGED, gone.amount, (gone.thing, gone.head))
         self.happened(more, ItemEventKind.MERGED_INTO, gone.amount, (held.life.thing,))
 
-    def publish(self, held: Held) -> Entry:
+    def publish(self, held: OwnedItem) -> Entry:
         life = held.life
         refs = () if life.origin is None else (life.origin,)
         return self.party.write(EntryType.THING, refs, facts=(life.thing, life.head, life.amount))
 
-    def shows(self, held: Held, thing: Entry) -> bytes:
+    def shows(self, held: OwnedItem, thing: Entry) -> bytes:
         """Return the encoded history that a peer receives for a published item."""
         return encode_history(ThingHistory(held.steps, thing, held.shown, held.openings))
 
@@ -88,20 +88,20 @@ def hand_over(giver: Owner, taker: Owner, thing: Entry, amount: int) -> tuple[li
     return [offer, deal.confirmed, handover], handover
 
 
-def give(giver: Owner, taker: Owner, held: Held, amount: int) -> Held:
+def give(giver: Owner, taker: Owner, held: OwnedItem, amount: int) -> OwnedItem:
     """Sell all or part of an item, update both histories, and return the buyer's item."""
     thing = giver.publish(held)
     history = read_history(giver.shows(held, thing))
     checked = check(history)
     shown, handover = hand_over(giver, taker, thing, amount)
     giver.happened(held, ItemEventKind.HANDED_ON, amount, (handover.id,))
-    got = Held([*history.steps], [thing, *history.entries, *shown], [*history.openings])
+    got = OwnedItem([*history.steps], [thing, *history.entries, *shown], [*history.openings])
     taker.happened(got, ItemEventKind.RECEIVED, min(amount, checked.life.amount), (handover.id,))
     taker.things.append(got)
     return got
 
 
-def buy_privately(seller: Owner, buyer: Owner, held: Held) -> Held:
+def buy_privately(seller: Owner, buyer: Owner, held: OwnedItem) -> OwnedItem:
     """Sell a whole item to a one-time key, and give the buyer the proof of the purchase."""
     chain = Owner(f"trade chain {buyer.salt().hex()}")
     got = give(seller, chain, held, held.life.amount)

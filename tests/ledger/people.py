@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.ledger.authors import NOW_MS, SALT, Author, named
+from tests.ledger.authors import NOW_MS, SALT, Author, hash_of
 
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
@@ -16,7 +16,7 @@ class Person:
 
     def __init__(self, name: str) -> None:
         self.name = name
-        self.root = SigningKey(named(f"root of {name}"))
+        self.root = SigningKey(hash_of(f"root of {name}"))
 
     def device(self, name: str, *, private: bool = False) -> Author:
         """Return a device with a genesis entry. A private one hides its certificate."""
@@ -24,13 +24,13 @@ class Person:
         certificate = self.certify(author).raw
         shown = Genesis() if private else Genesis(self.name, certificate, SALT)
         fact = certificate_commitment(SALT, certificate)
-        author.say(EntryType.GENESIS, encode_payload(shown), facts=(fact,))
+        author.append_entry(EntryType.GENESIS, encode_payload(shown), facts=(fact,))
         return author
 
     def certify(self, author: Author) -> Certificate:
         return Certificate.issue(self.root, author.public, NOW_MS)
 
-    def seal(self, last: Record, opening: Opening | None = None) -> Revocation:
+    def revocation(self, last: Record, opening: Opening | None = None) -> Revocation:
         """Revoke a device after the given entry of its chain."""
         entry = last.entry
         return Revocation.issue(self.root, entry.author, entry.seq, entry.id, NOW_MS, opening)
@@ -39,12 +39,12 @@ class Person:
         """Return the salt and certificate whose hash is in a private device's genesis entry."""
         return Opening(SALT, self.certify(private))
 
-    def heal(self, kept: Record) -> ForkResolution:
+    def fork_resolution(self, kept: Record) -> ForkResolution:
         """Resolve a fork in favour of the branch that begins with `kept`."""
         entry = kept.entry
         return ForkResolution.issue(self.root, entry.author, entry.seq, entry.id, NOW_MS)
 
 
-def state(author: Author, statement: Statement) -> Record:
+def append_statement(author: Author, statement: Statement) -> Record:
     """Append a certificate, revocation or fork resolution to the chain of `author`."""
-    return author.say(EntryType.STATEMENT, encode_payload(Stated(statement.raw)))
+    return author.append_entry(EntryType.STATEMENT, encode_payload(Stated(statement.raw)))

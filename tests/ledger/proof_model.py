@@ -27,8 +27,8 @@ from dataclasses import dataclass, field
 from itertools import combinations
 
 import msgspec
-from tests.ledger.authors import named
-from tests.protocol.test_stock_accounting_replay import book_keeping
+from tests.ledger.authors import hash_of
+from tests.protocol.test_stock_accounting_replay import is_valid_by_replay
 
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import Severity
@@ -80,10 +80,10 @@ class Writer:
     """A test author's key and chain. Entries are appended unsigned, and signed on demand."""
 
     def __init__(self, name: str) -> None:
-        self.key = SigningKey(named(name))
+        self.key = SigningKey(hash_of(name))
         self.chain: list[Entry] = []
         self.lots: list[Lot] = []
-        self.write(EntryType.GENESIS, T0, facts=(named("certificate"),))
+        self.write(EntryType.GENESIS, T0, facts=(hash_of("certificate"),))
 
     def write(
         self,
@@ -224,7 +224,7 @@ class History:
             lot = dice.choice(lots)
             legs.append(Leg(lister, lot, dice.randint(1, lot.remaining)))
         commit_by, until = self.now_ms + 15 * MINUTE, self.now_ms + 60 * MINUTE
-        facts: list[int | bytes] = [named("terms"), self.now_ms + 2 * MINUTE]
+        facts: list[int | bytes] = [hash_of("terms"), self.now_ms + 2 * MINUTE]
         for leg in legs:
             facts += [leg.amount, 0, until]
         refs = tuple(leg.lot.offer.id for leg in legs)
@@ -357,7 +357,7 @@ class History:
         kept = cheater.chain
         cheater.chain = kept[: seq - 1]
         if seq == 1:
-            cheater.write(EntryType.GENESIS, T0, facts=(named("another"),))
+            cheater.write(EntryType.GENESIS, T0, facts=(hash_of("another"),))
         for _ in range(self.dice.randint(seq > 1, 3)):
             last = cheater.chain[-1].at_ms
             cheater.write(NOTE, last + self.dice.randint(1, 9), facts=(77,))
@@ -459,7 +459,7 @@ def replayed(history: History) -> set[bytes]:
             fair = entry.at_ms >= last_ms
             last_ms = entry.at_ms
             if carries_stock(entry):
-                fair = fair and book_keeping(writer.chain[:at], entry)
+                fair = fair and is_valid_by_replay(writer.chain[:at], entry)
             if not fair:
                 guilty.add(entry.author)
                 break

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import pytest
 from tests.ledger.authors import NOW_MS, Author
-from tests.ledger.people import Person, state
+from tests.ledger.people import Person, append_statement
 from tests.protocol.chains import Deal, Party
 
 from passby.ledger.audit import audit
@@ -40,7 +40,7 @@ def store_revoked_device(store: Stores) -> tuple[Author, Author]:
     last = phone.offer(5)
     phone.note()
     take(store, phone.records)
-    state(laptop, ANNA.seal(last))
+    append_statement(laptop, ANNA.revocation(last))
     take(store, laptop.records)
     return phone, laptop
 
@@ -69,9 +69,9 @@ def test_the_audit_counts_a_confirmed_reservation_of_a_revoked_device_as_still_b
     lot = phone.offer(5)
     propose = bo.propose(lot)
     reserve = phone.reserve(lot, 1, propose.entry.id)
-    bo.say(8, refs=(propose.entry.id, reserve.entry.id), facts=(NOW_MS * 2, b"h" * 32))
+    bo.append_entry(8, refs=(propose.entry.id, reserve.entry.id), facts=(NOW_MS * 2, b"h" * 32))
     take(store, [*phone.records, *bo.records])
-    store.add_statement(ANNA.seal(lot))
+    store.add_statement(ANNA.revocation(lot))
     (word,) = audit(store, NOW_MS).root_words
     assert (word.sealed_at, word.above, word.obliged) == (2, 1, 1)
 
@@ -80,7 +80,7 @@ def test_the_audit_notes_a_resolved_fork_without_accusing_anybody(store: Stores)
     kept, again = forked()
     take(store, [*kept.records, again.records[2]])
     assert audit(store, NOW_MS).exit_code is AuditExit.PROVEN
-    store.add_statement(ANNA.heal(kept.records[2]))
+    store.add_statement(ANNA.fork_resolution(kept.records[2]))
     report = audit(store, NOW_MS)
     assert report.exit_code is AuditExit.CLEAN
     assert texts(report, Severity.NOTED) == ["resolved by its author: two entries at one seq"]
@@ -91,8 +91,8 @@ def test_the_audit_notes_a_resolved_fork_without_accusing_anybody(store: Stores)
 def test_conflicting_fork_resolutions_are_void_and_the_fork_stays_proven(store: Stores) -> None:
     kept, again = forked()
     take(store, [*kept.records, again.records[2]])
-    store.add_statement(ANNA.heal(kept.records[2]))
-    store.add_statement(ANNA.heal(again.records[2]))
+    store.add_statement(ANNA.fork_resolution(kept.records[2]))
+    store.add_statement(ANNA.fork_resolution(again.records[2]))
     report = audit(store, NOW_MS)
     assert report.exit_code is AuditExit.PROVEN
     assert texts(report, Severity.NOTED) == [
@@ -106,7 +106,7 @@ def test_a_fork_resolution_that_abandons_a_branch_with_trade_entries_is_void(sto
     again = kept.fork(3)
     again.propose(BO.device("phone").offer(5))
     take(store, [*kept.records, again.records[2]])
-    store.add_statement(ANNA.heal(kept.records[2]))
+    store.add_statement(ANNA.fork_resolution(kept.records[2]))
     report = audit(store, NOW_MS)
     assert report.exit_code is AuditExit.PROVEN
     (noted,) = [at for at in report.findings if at.severity is Severity.NOTED]
@@ -119,8 +119,8 @@ def test_a_revocation_or_fork_resolution_signed_by_another_user_changes_nothing(
 ) -> None:
     phone = ANNA.device("phone")
     take(store, phone.records)
-    store.add_statement(BO.seal(phone.records[0]))
-    store.add_statement(BO.heal(phone.records[0]))
+    store.add_statement(BO.revocation(phone.records[0]))
+    store.add_statement(BO.fork_resolution(phone.records[0]))
     report = audit(store, NOW_MS)
     assert report.findings == []
     assert (report.statements, report.seals, report.heals) == (2, 0, 0)
@@ -130,7 +130,7 @@ def test_a_malformed_revocation_or_fork_resolution_entry_is_noted_but_passes_the
     store: Stores,
 ) -> None:
     phone = ANNA.device("phone")
-    phone.say(14, b"\x81\xa9statement\xc4\x01x")
+    phone.append_entry(14, b"\x81\xa9statement\xc4\x01x")
     take(store, phone.records)
     report = audit(store, NOW_MS)
     assert report.exit_code is AuditExit.CLEAN
@@ -162,7 +162,7 @@ def test_many_informational_audit_findings_do_not_crowd_out_proven_misbehaviour(
     noisy = Author("noisy")
     noisy.genesis()
     for _ in range(NOTES_MAX + FINDINGS_MAX):
-        noisy.say(14, b"\x80")
+        noisy.append_entry(14, b"\x80")
     store = MemoryStore()
     take(store, noisy.records)
     late = Author("zoe")

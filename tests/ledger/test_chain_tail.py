@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from tests.ledger.authors import NOW_MS, Author, replace_stock
-from tests.ledger.test_store_sqlite_data_loss import SCHEMAS, take
+from tests.ledger.test_store_sqlite_data_loss import SCHEMAS, store_records
 
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import AuditExit, Severity
@@ -89,7 +89,7 @@ def test_a_partial_chain_accepts_stock_changes_to_an_offer_in_its_skipped_range(
     ada = writer("ada", 30)
     splice(store, ada, ada.records[20:])
     reserve = ada.reserve(ada.records[1], 2)
-    take(store, [reserve, ada.release(ada.records[1], reserve), ada.close(ada.records[1])])
+    store_records(store, [reserve, ada.release(ada.records[1], reserve), ada.close(ada.records[1])])
     assert seqs(store, ada)[-1] == 34
     assert store.frozen() == {}
 
@@ -108,7 +108,7 @@ def test_backfilling_a_partial_chain_gives_the_same_ledger_as_fetching_it_in_ord
     assert [member.record for member in spliced.batch.appended] == ada.records[1:200]
     assert store.partial_chains() == {}
     with closing(SqliteStore(tmp_path / "forwards.db")) as forwards:
-        take(forwards, ada.records)
+        store_records(forwards, ada.records)
         assert store.derived(ada.public) == forwards.derived(ada.public)
     assert audit(store, NOW_MS, signatures=True).findings == []
 
@@ -130,7 +130,7 @@ def test_only_the_genesis_is_stored_if_the_fetched_tail_starts_with_a_stock_viol
     store: SqliteStore,
 ) -> None:
     ada = writer("ada", 30)
-    ada.say(EntryType.OFFER, b"\x80", stock=(32, 0, 0, 5, 9, 0), facts=(1, 1))
+    ada.append_entry(EntryType.OFFER, b"\x80", stock=(32, 0, 0, 5, 9, 0), facts=(1, 1))
     splice(store, ada, ada.records[-1:])
     assert seqs(store, ada) == [1]
     assert store.integrity() == []
@@ -155,7 +155,7 @@ def test_trimming_a_chain_keeps_the_entries_of_the_users_own_trade_but_unlists_i
     mine, theirs = me.propose(ada.records[1]), bo.propose(ada.records[2])
     ada.reserve(ada.records[1], 1, mine.entry.id)
     ada.reserve(ada.records[2], 1, theirs.entry.id)
-    take(store, [*ada.records, *me.records, *bo.records])
+    store_records(store, [*ada.records, *me.records, *bo.records])
     for _ in range(2):
         splice(store, ada, [ada.note() for _ in range(20)], own=[me.public])
     assert seqs(store, ada) == [1, 2, 4, *range(37, 46)]
@@ -201,7 +201,7 @@ def test_the_audit_of_a_partial_chain_with_a_huge_seq_checks_only_the_stored_ent
     store: SqliteStore,
 ) -> None:
     ada = writer("ada", 0)
-    splice(store, ada, [ada.say(200, seq=SEQ_MAX - 1, prev=bytes(32))])
+    splice(store, ada, [ada.append_entry(200, seq=SEQ_MAX - 1, prev=bytes(32))])
     assert audit(store, NOW_MS).verified == 2
 
 
@@ -236,21 +236,23 @@ def test_fetching_invalid_entries_of_a_partial_chain_does_not_erase_the_users_tr
         ada = ada.fork(1)
         ada.note()
     elif trick == "older breach":
-        ada.say(EntryType.OFFER, b"\x80", stock=(2, 0, 0, 5, 9, 0), facts=(1, 1))
+        ada.append_entry(EntryType.OFFER, b"\x80", stock=(2, 0, 0, 5, 9, 0), facts=(1, 1))
     for _ in range(20):
         ada.note()
     ada.records[0] = genesis
     lot = ada.offer(5)
     proposal = me.propose(lot).entry.id
     ada.reserve(lot, 1, proposal)
-    take(store, me.records)
+    store_records(store, me.records)
     splice(store, ada, ada.records[-9:])
     before = seqs(store, ada)
     if trick == "breach in a new tail":
         for _ in range(20):
             ada.note()
         seq = len(ada.records) + 1
-        fetched = [ada.say(EntryType.OFFER, b"\x80", stock=(seq, 0, 0, 5, 9, 0), facts=(1, 1))]
+        fetched = [
+            ada.append_entry(EntryType.OFFER, b"\x80", stock=(seq, 0, 0, 5, 9, 0), facts=(1, 1))
+        ]
     else:
         fetched = ada.records[1:-9]
     splice(store, ada, fetched, ALL, own=[me.public])
@@ -266,7 +268,7 @@ def test_salvaging_a_ledger_keeps_partial_chains_and_the_users_trades(tmp_path: 
     proposal = me.propose(ada.records[1]).entry.id
     ada.reserve(ada.records[1], 1, proposal)
     with closing(SqliteStore(tmp_path / "old.db")) as old:
-        take(old, [*ada.records, *me.records])
+        store_records(old, [*ada.records, *me.records])
         splice(old, ada, [ada.note() for _ in range(20)], own=[me.public])
         old.note_newer_entry(ada.public, 99)
     assert salvage(tmp_path / "old.db", tmp_path / "new.db").entries == 14
@@ -287,7 +289,7 @@ def test_the_audit_tolerates_a_missing_trade_entry_only_if_a_partys_chain_is_par
     buyer, lot = writer("buyer", 0), seller.records[-1]
     # The commit refers to a confirmation that is stored nowhere.
     seller.commit(seller.reserve(lot, 1, buyer.propose(lot).entry.id))
-    take(store, buyer.records)
+    store_records(store, buyer.records)
     for name, author in (("seller", seller), ("bystander", bystander)):
         splice(store, author, author.records[1:], TEN if name == partial else ALL)
     assert audit(store, NOW_MS).exit_code is exit_code

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
-from tests.ledger.authors import NOW_MS, SALT, Author, ids, named
-from tests.ledger.people import Person, state
+from tests.ledger.authors import NOW_MS, SALT, Author, hash_of, ids
+from tests.ledger.people import Person, append_statement
 
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import AuditExit
@@ -42,7 +42,7 @@ def test_a_revoked_devices_new_entries_are_refused_and_its_listings_are_hidden(
     phone, laptop = ANNA.device("phone"), ANNA.device("laptop")
     last = phone.offer(5)
     take(store, phone.records)
-    state(laptop, ANNA.seal(last))
+    append_statement(laptop, ANNA.revocation(last))
     take(store, laptop.records)
     phone.offer(7)
     phone.note()
@@ -59,8 +59,8 @@ def test_a_revocation_has_the_same_effect_in_any_order_of_arrival(
 ) -> None:
     phone, laptop, stranger = ANNA.device("phone"), ANNA.device("laptop"), BO.device("phone")
     last = phone.offer(5)
-    state(laptop, ANNA.seal(last))
-    state(stranger, ANNA.seal(last))
+    append_statement(laptop, ANNA.revocation(last))
+    append_statement(stranger, ANNA.revocation(last))
     chains = [phone.records, laptop.records, stranger.records]
     for at in order:
         take(store, chains[at], SignatureCheck.RUNS)
@@ -74,7 +74,7 @@ def test_a_revocation_takes_effect_even_if_it_is_not_recorded_in_any_chain(
     store: SqliteStore,
 ) -> None:
     phone = ANNA.device("phone")
-    seal = ANNA.seal(phone.records[0])
+    seal = ANNA.revocation(phone.records[0])
     assert store.add_statement(seal)
     assert not store.add_statement(seal)
     take(store, phone.records)
@@ -86,9 +86,9 @@ def test_a_revocation_takes_effect_even_if_it_is_not_recorded_in_any_chain(
 def test_a_revocation_by_another_root_key_has_no_effect(store: SqliteStore) -> None:
     phone, stranger = ANNA.device("phone"), BO.device("phone")
     trip = ANNA.device("trip phone", private=True)
-    state(stranger, BO.seal(phone.records[0]))
-    state(stranger, BO.certify(phone))
-    state(stranger, ANNA.seal(trip.records[0]))
+    append_statement(stranger, BO.revocation(phone.records[0]))
+    append_statement(stranger, BO.certify(phone))
+    append_statement(stranger, ANNA.revocation(trip.records[0]))
     take(store, [*stranger.records, *phone.records, *trip.records])
     phone.note()
     trip.note()
@@ -103,7 +103,7 @@ def test_an_anonymous_device_is_revoked_by_a_root_key_that_proves_its_ownership(
 ) -> None:
     trip, laptop = ANNA.device("trip phone", private=True), ANNA.device("laptop")
     last = trip.offer(5)
-    state(laptop, ANNA.seal(last, ANNA.opening(trip)))
+    append_statement(laptop, ANNA.revocation(last, ANNA.opening(trip)))
     assert ANNA.root.public not in b"".join(record.entry.raw for record in trip.records)
     for chain in (laptop, trip) if first == "seal" else (trip, laptop):
         take(store, chain.records, SignatureCheck.RUNS)
@@ -115,7 +115,7 @@ def test_an_anonymous_device_is_revoked_by_a_root_key_that_proves_its_ownership(
         [trip.public, laptop.public]
     )
     # Once ownership is proven, a revocation at an earlier seq counts without its own proof.
-    store.add_statement(ANNA.seal(trip.records[0]))
+    store.add_statement(ANNA.revocation(trip.records[0]))
     assert store.sealed() == {trip.public: 1}
     assert audit(store, NOW_MS).exit_code is AuditExit.CLEAN
 
@@ -127,11 +127,11 @@ def test_an_anonymous_device_is_not_revoked_with_an_invalid_proof_of_ownership(
     shown = BO.device("phone")
     last = trip.records[0]
     forged = [
-        BO.seal(last, BO.opening(trip)),
-        ANNA.seal(last, Opening(b"x" * 16, ANNA.certify(trip))),
-        ANNA.seal(last, Opening(SALT, Certificate.issue(ANNA.root, trip.public, NOW_MS + 1))),
-        ANNA.seal(last),
-        ANNA.seal(shown.records[0], ANNA.opening(shown)),
+        BO.revocation(last, BO.opening(trip)),
+        ANNA.revocation(last, Opening(b"x" * 16, ANNA.certify(trip))),
+        ANNA.revocation(last, Opening(SALT, Certificate.issue(ANNA.root, trip.public, NOW_MS + 1))),
+        ANNA.revocation(last),
+        ANNA.revocation(shown.records[0], ANNA.opening(shown)),
     ]
     take(store, [*trip.records, *other.records, *shown.records])
     for seal in forged:
@@ -142,7 +142,7 @@ def test_an_anonymous_device_is_not_revoked_with_an_invalid_proof_of_ownership(
     trip.note()
     assert take(store, trip.records[1:]) == [Append]
     # A proof of ownership is valid for one device only.
-    assert store.add_statement(ANNA.seal(other.records[0], ANNA.opening(other)))
+    assert store.add_statement(ANNA.revocation(other.records[0], ANNA.opening(other)))
     assert store.sealed() == {other.public: 1}
 
 
@@ -153,7 +153,7 @@ def test_an_entry_that_conflicts_with_the_last_entry_named_by_a_revocation_is_re
     mine = phone.note()
     thiefs = phone.fork(2)
     thiefs.offer(1)
-    store.add_statement(ANNA.seal(mine))
+    store.add_statement(ANNA.revocation(mine))
     take(store, phone.records[:1])
     assert take(store, thiefs.records[1:]) == [Frozen]
     assert take(store, phone.records[1:]) == [Append]
@@ -167,7 +167,7 @@ def test_entries_stored_before_the_revocation_arrived_stay_but_their_listings_ar
     phone.offer(6)
     take(store, phone.records)
     assert len(lot_ids(store)) == 2
-    store.add_statement(ANNA.seal(first))
+    store.add_statement(ANNA.revocation(first))
     assert lot_ids(store) == []
     assert store.head(phone.public).seq == 3  # type: ignore[union-attr]  # it is stored
 
@@ -176,19 +176,19 @@ def test_a_malformed_or_forged_revocation_is_ignored_and_does_not_freeze_the_cha
     store: SqliteStore,
 ) -> None:
     phone = ANNA.device("phone")
-    forged = ANNA.seal(phone.records[0])
-    phone.say(14, b"\x81\xa9statement\xc4\x01x")
-    phone.say(14, b"\x80")
+    forged = ANNA.revocation(phone.records[0])
+    phone.append_entry(14, b"\x81\xa9statement\xc4\x01x")
+    phone.append_entry(14, b"\x80")
     bent = bytearray(forged.raw)
     bent[-1] ^= 1
-    state(phone, Revocation(forged.root, forged.device, 1, forged.id, 0, bytes(bent)))
+    append_statement(phone, Revocation(forged.root, forged.device, 1, forged.id, 0, bytes(bent)))
     assert take(store, phone.records) == [Append] * 4
     assert store.statements() == []
 
 
 def test_a_revocation_takes_effect_when_its_payload_arrives(store: SqliteStore) -> None:
     phone, laptop = ANNA.device("phone"), ANNA.device("laptop")
-    carried = state(laptop, ANNA.seal(phone.records[0]))
+    carried = append_statement(laptop, ANNA.revocation(phone.records[0]))
     take(store, [*phone.records, laptop.records[0], Record(carried.entry)])
     assert store.sealed() == {}
     take(store, [carried])
@@ -205,12 +205,12 @@ class RevokedReservation:
         self.propose = taker.propose(self.lot)
         self.note = self.phone.note()
         self.reserve = self.phone.reserve(self.lot, 1, self.propose.entry.id)
-        self.confirm = taker.say(
+        self.confirm = taker.append_entry(
             8,
             refs=(self.propose.entry.id, self.reserve.entry.id),
-            facts=(2_000_000_000_000, named("secret")),
+            facts=(2_000_000_000_000, hash_of("secret")),
         )
-        self.seal = ANNA.seal(self.lot)
+        self.seal = ANNA.revocation(self.lot)
 
 
 @pytest.mark.parametrize("check", [SignatureCheck.EACH, SignatureCheck.RUNS])
@@ -280,7 +280,7 @@ def test_a_fork_resolution_unfreezes_the_chain_and_the_kept_branch_continues(
     take(store, kept.records)
     assert take(store, abandoned.records[2:3]) == [Fork]
     assert store.frozen() == {kept.public: 3}
-    store.add_statement(ANNA.heal(kept.records[2]))
+    store.add_statement(ANNA.fork_resolution(kept.records[2]))
     assert store.frozen() == {}
     assert len(lot_ids(store)) == 1
     kept.note()
@@ -296,7 +296,7 @@ def test_a_store_with_the_abandoned_branch_switches_to_the_kept_one(store: Sqlit
     take(store, abandoned.records)
     take(store, kept.records[2:3])
     laptop = ANNA.device("laptop")
-    state(laptop, ANNA.heal(kept.records[2]))
+    append_statement(laptop, ANNA.fork_resolution(kept.records[2]))
     take(store, laptop.records)
     assert store.head(kept.public).seq == 2  # type: ignore[union-attr]  # it is stored
     assert take(store, kept.records[2:], SignatureCheck.RUNS) == [Append, Append]
@@ -309,7 +309,7 @@ def test_a_fork_and_its_resolution_may_arrive_in_any_order(
     store: SqliteStore, *, heal_first: bool
 ) -> None:
     kept, abandoned = forked()
-    heal = ANNA.heal(kept.records[2])
+    heal = ANNA.fork_resolution(kept.records[2])
     if heal_first:
         store.add_statement(heal)
     take(store, abandoned.records)
@@ -325,8 +325,8 @@ def test_two_conflicting_fork_resolutions_leave_the_chain_frozen(store: SqliteSt
     kept, abandoned = forked()
     take(store, kept.records)
     take(store, abandoned.records[2:3])
-    store.add_statement(ANNA.heal(kept.records[2]))
-    store.add_statement(ANNA.heal(abandoned.records[2]))
+    store.add_statement(ANNA.fork_resolution(kept.records[2]))
+    store.add_statement(ANNA.fork_resolution(abandoned.records[2]))
     assert store.frozen() == {kept.public: 3}
 
 
@@ -342,7 +342,7 @@ def test_a_chain_stays_frozen_if_its_fork_resolution_abandons_trade_entries(
         held = MemoryStore() if first is phone else store
         take(held, first.records)
         take(held, second.records[1:])
-        held.add_statement(ANNA.heal(phone.records[1]))
+        held.add_statement(ANNA.fork_resolution(phone.records[1]))
         assert held.frozen() == {phone.public: 2}
 
 
@@ -356,7 +356,7 @@ def test_a_trade_entry_found_later_in_the_abandoned_branch_voids_the_resolution(
     kept.note()
     take(store, kept.records)
     take(store, abandoned.records[2:3])
-    store.add_statement(ANNA.heal(kept.records[2]))
+    store.add_statement(ANNA.fork_resolution(kept.records[2]))
     assert store.frozen() == {}
     assert take(store, abandoned.records[-1:]) == [Fork]
     assert store.frozen() == {kept.public: 6}
@@ -366,7 +366,7 @@ def test_a_second_fork_in_the_kept_branch_freezes_the_chain_again(store: SqliteS
     kept, abandoned = forked()
     take(store, kept.records)
     take(store, abandoned.records[2:3])
-    store.add_statement(ANNA.heal(kept.records[2]))
+    store.add_statement(ANNA.fork_resolution(kept.records[2]))
     thief = kept.fork(4)
     thief.offer(1)
     assert take(store, thief.records[3:]) == [Fork]
@@ -380,8 +380,8 @@ def test_revocations_and_fork_resolutions_survive_a_restart(tmp_path: Path) -> N
     laptop = ANNA.device("laptop")
     first = SqliteStore(tmp_path / "l.db")
     take(first, [*kept.records, abandoned.records[2], *laptop.records])
-    first.add_statement(ANNA.heal(kept.records[2]))
-    first.add_statement(ANNA.seal(laptop.records[0]))
+    first.add_statement(ANNA.fork_resolution(kept.records[2]))
+    first.add_statement(ANNA.revocation(laptop.records[0]))
     first.close()
     again = SqliteStore(tmp_path / "l.db")
     assert again.frozen() == {}
@@ -402,15 +402,15 @@ def test_a_persons_devices_include_certified_ones_without_a_chain_yet(
         ANNA.device("trip", private=True),
     )
     bos, coming = BO.device("phone"), Author("coming")
-    state(phone, ANNA.certify(coming))
-    state(phone, ANNA.certify(bos))
-    state(laptop, ANNA.seal(phone.records[0]))
+    append_statement(phone, ANNA.certify(coming))
+    append_statement(phone, ANNA.certify(bos))
+    append_statement(laptop, ANNA.revocation(phone.records[0]))
     chains = [phone, laptop, trip, bos]
     take(store, [record for chain in chains for record in chain.records])
     found = {device.key: device for device in store.devices(ANNA.root.public)}
     assert set(found) == {phone.public, laptop.public, coming.public}
     assert not found[coming.public].begun
-    assert found[phone.public].seal == ANNA.seal(phone.records[0])
+    assert found[phone.public].seal == ANNA.revocation(phone.records[0])
     assert found[laptop.public].seal is None
     assert store.person_of(phone.public) == store.person_of(laptop.public) == ANNA.root.public
     assert store.person_of(trip.public) == trip.public
@@ -430,7 +430,7 @@ def test_a_rebuild_reapplies_the_revocations_recorded_in_chains(tmp_path: Path) 
     person = Person("anna")
     phone, laptop = person.device("phone"), person.device("laptop")
     last = phone.note()
-    state(laptop, person.seal(last))
+    append_statement(laptop, person.revocation(last))
     path = tmp_path / "l.db"
     store = SqliteStore(path)
     take(store, phone.records)
@@ -442,5 +442,5 @@ def test_a_rebuild_reapplies_the_revocations_recorded_in_chains(tmp_path: Path) 
     assert store.sealed() == {}
     store.rebuild()
     assert store.sealed() == {phone.public: 2}
-    assert [one.raw for one in store.statements(phone.public)] == [person.seal(last).raw]
+    assert [one.raw for one in store.statements(phone.public)] == [person.revocation(last).raw]
     store.close()

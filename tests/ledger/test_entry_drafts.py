@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.ledger.authors import CELL, NOW_MS, UNTIL_MS, named
+from tests.ledger.authors import CELL, NOW_MS, UNTIL_MS, hash_of
 
 from passby.ledger.entry_drafts import (
     Change,
@@ -23,9 +23,9 @@ from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.keys import SigningKey, verify
 from passby.protocol.limits import AMOUNT_MAX, PAYLOAD_MAX
 
-KEY = SigningKey(named("own"))
-GENESIS = Draft(EntryType.GENESIS, facts=(named("certificate"),))
-PROPOSE, COMMIT, CONFIRM = (named(word) for word in ("propose", "commit", "confirm"))
+KEY = SigningKey(hash_of("own"))
+GENESIS = Draft(EntryType.GENESIS, facts=(hash_of("certificate"),))
+PROPOSE, COMMIT, CONFIRM = (hash_of(word) for word in ("propose", "commit", "confirm"))
 SALT = b"s" * 16
 
 
@@ -51,10 +51,10 @@ class Chain:
 
     def id_at(self, seq: int) -> bytes:
         record = self.store.record_at(KEY.public, seq)
-        return record.entry.id if record else named("nothing")
+        return record.entry.id if record else hash_of("nothing")
 
     def reserve(self, amount: int) -> Draft:
-        facts = (UNTIL_MS, named("secret"))
+        facts = (UNTIL_MS, hash_of("secret"))
         return Draft(
             EntryType.RESERVE, (PROPOSE, self.id_at(2)), facts, move=ReserveStock(2, amount)
         )
@@ -139,7 +139,7 @@ def test_a_listing_cannot_be_closed_while_reserved_or_used_after_closing(chain: 
     [
         offer(payload=bytes(PAYLOAD_MAX + 1)),
         offer(AMOUNT_MAX + 1),
-        Draft(EntryType.ADJUST, (named("lot"),), move=Change(2, -1)),
+        Draft(EntryType.ADJUST, (hash_of("lot"),), move=Change(2, -1)),
         Draft(EntryType.REQUEST, (), (CELL, 2**64)),
         GENESIS,
     ],

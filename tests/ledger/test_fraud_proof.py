@@ -7,7 +7,7 @@ from itertools import combinations
 
 import msgspec
 import pytest
-from tests.ledger.authors import UNTIL_MS, Author, named, replace_stock
+from tests.ledger.authors import UNTIL_MS, Author, hash_of, replace_stock
 from tests.protocol.chains import CONFIRM_BY, HANDOVER_UNTIL, HOUR, T0, Deal, Party
 
 from passby.ledger.fraud_proof import (
@@ -135,7 +135,7 @@ def cheat(rule: StockRule) -> Author:
         case StockRule.REFS:
             stock = anna.adjust(lot, 1).entry.body.stock
             anna.records.pop()
-            anna.say(EntryType.ADJUST, refs=(named("another lot"),), stock=stock)
+            anna.append_entry(EntryType.ADJUST, refs=(hash_of("another lot"),), stock=stock)
     return anna
 
 
@@ -182,7 +182,7 @@ def test_a_timestamp_earlier_than_the_previous_entry_is_proven() -> None:
     anna = Author("anna")
     anna.genesis()
     anna.note()
-    anna.say(200, at_ms=5)
+    anna.append_entry(200, at_ms=5)
     assert proven(evidence_against(anna.records)).kind is ProofKind.TIME
 
 
@@ -201,12 +201,12 @@ def test_a_fork_proof_with_the_most_entries_allowed_fits_the_limit_and_is_split_
     anna, other = (Author("anna") for _ in range(2))
     for author, text in ((anna, b"a"), (other, b"b")):
         author.genesis()
-        author.say(200, facts=(text * 32,))
+        author.append_entry(200, facts=(text * 32,))
         for _ in range(RUN_MAX - 1):
-            author.say(
+            author.append_entry(
                 200,
-                refs=tuple(named(str(number)) for number in range(8)),
-                facts=tuple(named(str(number)) for number in range(17)),
+                refs=tuple(hash_of(str(number)) for number in range(8)),
+                facts=tuple(hash_of(str(number)) for number in range(17)),
             )
     runs = [author.records[1:] for author in (anna, other)]
     elements = sorted(
@@ -288,8 +288,8 @@ def test_a_fork_resolution_voids_all_fork_proofs_except_those_for_an_earlier_for
     kept = one.records[2].entry.id
     assert not survives(proof, 3, kept)
     # The resolution is at an earlier seq, and the entries are not linked to the kept branch.
-    assert not survives(proof, 2, named("kept"))
-    assert survives(proof, 7, named("kept"))
+    assert not survives(proof, 2, hash_of("kept"))
+    assert survives(proof, 7, hash_of("kept"))
 
 
 def test_a_proof_that_mixes_both_branches_of_a_resolved_fork_is_void() -> None:
@@ -301,7 +301,7 @@ def test_a_proof_that_mixes_both_branches_of_a_resolved_fork_is_void() -> None:
     anna.note()
     # One branch releases the reservation at seq 5. The other does so at seq 4 and again at 6.
     stock = (2, 5, 3, 4, 10, 0)
-    anna.say(
+    anna.append_entry(
         EntryType.RELEASE,
         refs=(reserve.entry.body.refs[0], reserve.entry.id),
         stock=stock,
@@ -411,7 +411,7 @@ def test_a_fraud_proof_cannot_frame_a_seller_by_omitting_the_reason_for_its_rele
 def test_a_proof_of_a_trade_rule_violation_does_not_freeze_the_authors_chain() -> None:
     (proof,) = trade_proofs(deals()["released after commit"])
     assert evidence_of(proof) is None
-    assert survives(proof, 1, named("kept"))
+    assert survives(proof, 1, hash_of("kept"))
 
 
 # --- encoding ----------------------------------------------------------------------------

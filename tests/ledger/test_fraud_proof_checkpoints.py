@@ -291,7 +291,7 @@ def test_resolving_a_fork_unfreezes_a_chain_that_was_frozen_for_conflicting_chec
         store = make(tmp_path / f"{held is ada}-{evidence_first}.db")
         batch = admit(store.view(held.records), held.records, SignatureCheck.EACH)
         store.commit([batch], durable=False)
-        heal = person.heal(ada.records[3])
+        heal = person.fork_resolution(ada.records[3])
         if evidence_first:
             store.commit([Batch(evidence=[evidence])], durable=False)
             assert store.frozen() == {ada.public: 5}

@@ -191,7 +191,7 @@ def test_an_entry_dated_before_its_predecessor_freezes_the_chain_with_both_as_ev
 ) -> None:
     bob = Author("bob")
     first = bob.genesis()
-    bob.say(200, at_ms=first.entry.at_ms - 1)
+    bob.append_entry(200, at_ms=first.entry.at_ms - 1)
     bob.note()
     batch = take(store, bob.records, SignatureCheck.RUNS)
     assert batch.outcomes[1] == Breach(bob.public, ChainRule.TIME, (1, 2))
@@ -204,7 +204,7 @@ def test_an_entry_dated_before_its_predecessor_freezes_the_chain_with_both_as_ev
 def test_an_entry_may_have_the_same_timestamp_as_its_predecessor(store: MemoryStore) -> None:
     bob = Author("bob")
     first = bob.genesis()
-    bob.say(200, at_ms=first.entry.at_ms)
+    bob.append_entry(200, at_ms=first.entry.at_ms)
     assert kinds(take(store, bob.records).outcomes) == [Append, Append]
 
 
@@ -374,7 +374,7 @@ def test_a_breach_is_proven_even_if_a_relay_corrupts_any_signatures_before_the_l
     bob.note()
     reserve = bob.reserve(lot, 40)
     if breach == "time":
-        bob.say(200, at_ms=0)
+        bob.append_entry(200, at_ms=0)
     else:
         bob.release(lot, reserve)
         replace_stock(bob, -1, remaining=101)
@@ -421,7 +421,7 @@ def test_evidence_with_a_corrupt_signature_includes_the_next_validly_signed_entr
 ) -> None:
     bob = Author("bob")
     bob.genesis()
-    bob.say(200, at_ms=0)
+    bob.append_entry(200, at_ms=0)
     bob.note()
     bob.note()
     garbled = [unsigned(record) if record.entry.seq == 2 else record for record in bob.records]
@@ -444,7 +444,7 @@ def test_an_author_key_that_is_not_a_curve_point_is_rejected(store: MemoryStore)
 def test_a_malformed_entry_is_rejected(store: MemoryStore) -> None:
     bob = Author("bob")
     bob.genesis()
-    bob.say(2, facts=(1, 2))
+    bob.append_entry(2, facts=(1, 2))
     batch = take(store, bob.records)
     assert kinds(batch.outcomes) == [Append, Rejected]
     with pytest.raises(RemoteError, match="invalid refs"):

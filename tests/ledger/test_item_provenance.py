@@ -8,7 +8,7 @@ from collections import Counter
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.ledger.owners import FLUID, Held, Owner, give, hand_over
+from tests.ledger.owners import FLUID, OwnedItem, Owner, give, hand_over
 from tests.protocol.chains import T0, Deal
 
 from passby.ledger.audit import AuditScope, ItemScope, audit
@@ -145,7 +145,7 @@ def test_items_delivered_together_by_a_carrier_keep_their_own_histories(
     ).agree()
     brought = [deal.handover(number) for number in (1, 2, 3)][-1]
     for bottle in bottles:
-        got = Held([*bottle.steps], everything(people))
+        got = OwnedItem([*bottle.steps], everything(people))
         cem.happened(got, ItemEventKind.RECEIVED, 473, (brought.id,))
         assert check(read_history(cem.shows(got, cem.publish(got)))).life == got.life
     assert title_lies(everything(people)) == []
@@ -160,7 +160,7 @@ def test_a_handover_entry_without_an_agreed_trade_transfers_no_ownership(
     nothing = ben.publish(ben.register(1))
     refs, stock = (offer.id, bottle.life.thing, nothing.id), (offer.seq, offer.seq, 0, 946, 0, 0)
     handover = ann.party.write(EntryType.HANDOVER, refs, stock, (bytes(16), 946))
-    got = Held([*bottle.steps], everything(people))
+    got = OwnedItem([*bottle.steps], everything(people))
     ben.happened(got, ItemEventKind.RECEIVED, 946, (handover.id,))
     history = read_history(ben.shows(got, ben.publish(got)))
     with pytest.raises(RemoteError):
@@ -172,7 +172,7 @@ def test_a_copied_item_is_detected_as_a_duplicate(people: list[Owner]) -> None:
     ann, ben, *_ = people
     bottle = ann.register(946)
     ann.publish(bottle)
-    ben.publish(Held([*bottle.steps]))
+    ben.publish(OwnedItem([*bottle.steps]))
     assert count_false_claims(people, 2) == {"one of them has copied it": 1}
 
 
@@ -202,9 +202,9 @@ def test_an_altered_history_is_refused(people: list[Owner]) -> None:
     got = give(ann, ben, ann.register(946), 946)
     thing = ben.publish(got)
     assert check(read_history(ben.shows(got, thing))).life.owners == 2
-    without = Held(got.steps, got.shown[1:])
-    shorter = Held(got.steps[:-1], got.shown)
-    longer = Held([*got.steps], got.shown)
+    without = OwnedItem(got.steps, got.shown[1:])
+    shorter = OwnedItem(got.steps[:-1], got.shown)
+    longer = OwnedItem([*got.steps], got.shown)
     ben.happened(longer, ItemEventKind.USED, 46)
     for changed in (without, shorter, longer):
         with pytest.raises(RemoteError):

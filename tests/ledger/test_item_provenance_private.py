@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.ledger.owners import Held, Owner, buy_privately, give
+from tests.ledger.owners import OwnedItem, Owner, buy_privately, give
 from tests.protocol.chains import digest
 
 from passby.ledger.item_provenance import check, encode_history, read_history
@@ -20,7 +20,7 @@ from passby.protocol.errors import RemoteError
 VECTORS = json.loads((Path(__file__).parents[1] / "vectors/things.json").read_text("utf-8"))
 
 
-def history_of(owner: Owner, item: Held) -> bytes:
+def history_of(owner: Owner, item: OwnedItem) -> bytes:
     return owner.shows(item, owner.publish(item))
 
 
@@ -37,7 +37,7 @@ def test_an_item_history_without_the_proof_of_its_private_purchase_is_rejected()
     ann, ben = Owner("ann"), Owner("ben")
     item = buy_privately(ann, ben, ann.register(946))
     with pytest.raises(RemoteError, match="someone else"):
-        check(read_history(history_of(ben, Held(item.steps, item.shown))))
+        check(read_history(history_of(ben, OwnedItem(item.steps, item.shown))))
 
 
 def test_the_buyers_proof_cannot_be_used_by_another_person():

@@ -146,7 +146,7 @@ def test_replicas_differ_if_only_one_of_them_has_a_fork_proof() -> None:
 def test_a_second_fork_after_a_resolved_fork_is_reported_as_unresolved() -> None:
     phone, abandoned = forked()
     ours = replica(phone.records, abandoned.records[2:])
-    ours.add_statement(ANNA.heal(phone.records[2]))
+    ours.add_statement(ANNA.fork_resolution(phone.records[2]))
     assert compared(ours, replica(abandoned.records)).resolved
     later = branch(phone, 4, 4)
     records = [phone.note()]

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 import pytest
-from tests.ledger.authors import NOW_MS, UNTIL_MS, Author, ids, named
+from tests.ledger.authors import NOW_MS, UNTIL_MS, Author, hash_of, ids
 
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import AuditExit, Report, Severity
@@ -140,7 +140,7 @@ def test_the_first_block_and_the_head_block_are_never_pruned(store: SqliteStore)
 def test_a_chain_that_does_not_match_its_checkpoint_is_not_pruned(store: SqliteStore) -> None:
     ada = idle_author()
     take(store, ada.records)
-    store.keep_checkpoint(sign_checkpoint(ada.key, 1000, named("another tree")))
+    store.keep_checkpoint(sign_checkpoint(ada.key, 1000, hash_of("another tree")))
     with pytest.raises(DamagedError, match="does not match its checkpoint"):
         prune(store, ada)
     assert store.pruned(ada.public).blocks == frozenset()
@@ -159,9 +159,9 @@ def test_a_block_with_recent_entries_is_kept(store: SqliteStore) -> None:
     [
         lambda ada: ada.offer(5),
         lambda ada: ada.request(),
-        lambda ada: ada.vouch(named("bob")),
-        lambda ada: ada.say(14, b"\x80"),
-        lambda ada: ada.say(16, b"\x80", refs=(ada.records[0].entry.id,)),
+        lambda ada: ada.vouch(hash_of("bob")),
+        lambda ada: ada.append_entry(14, b"\x80"),
+        lambda ada: ada.append_entry(16, b"\x80", refs=(ada.records[0].entry.id,)),
         lambda ada: ada.propose(ada.records[0]),
     ],
     ids=["open lot", "open request", "vouch", "statement", "mailbox", "open trade"],
@@ -361,7 +361,7 @@ def test_a_signed_checkpoint_that_contradicts_the_entries_is_proven_misbehaviour
 ) -> None:
     ada = idle_author(300)
     take(store, ada.records)
-    store.keep_checkpoint(sign_checkpoint(ada.key, 290, named("another tree")))
+    store.keep_checkpoint(sign_checkpoint(ada.key, 290, hash_of("another tree")))
     assert run_audit(store).exit_code is AuditExit.PROVEN
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from tests.ledger.authors import NOW_MS, Author
 from tests.ledger.test_chain_tail import writer
-from tests.ledger.test_store_sqlite_data_loss import SCHEMAS, take
+from tests.ledger.test_store_sqlite_data_loss import SCHEMAS, store_records
 
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import AuditExit
@@ -30,7 +30,7 @@ def seller() -> Author:
 
 def rebuilt(tmp_path: Path, ada: Author, *damage: str) -> Path:
     with closing(SqliteStore(tmp_path / "old.db")) as old:
-        take(old, ada.records)
+        store_records(old, ada.records)
         for statement in damage:
             old._db.execute(statement)
     salvage(tmp_path / "old.db", tmp_path / "new.db")
@@ -51,7 +51,7 @@ def test_salvaging_a_ledger_hides_only_the_listing_whose_closing_entry_was_lost(
         with closing(SqliteStore(tmp_path / name)) as store:
             assert stale_listings(store) == {ada.public: {ada.records[1].entry.id: 5}}
             assert store.partial_chains() == {}
-            take(store, ada.records)
+            store_records(store, ada.records)
             assert stale_listings(store) == {}
 
 
@@ -78,6 +78,6 @@ def test_a_listing_in_a_repaired_sample_ledger_is_stale_until_its_chain_is_refet
     shutil.copy(SCHEMAS / "stale.12.db", tmp_path / "ledger.db")
     with closing(SqliteStore(tmp_path / "ledger.db")) as store:
         assert stale_listings(store) == {ada.public: {ada.records[1].entry.id: 5}}
-        take(store, ada.records)
+        store_records(store, ada.records)
         assert stale_listings(store) == {}
         assert audit(store, NOW_MS, signatures=True).exit_code is AuditExit.CLEAN

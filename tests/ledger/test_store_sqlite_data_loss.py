@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import pytest
-from tests.ledger.authors import NOW_MS, SALT, Author, named
+from tests.ledger.authors import NOW_MS, SALT, Author, hash_of
 from tests.ledger.model_store import ModelStore
 
 from passby.ledger import schema
@@ -41,7 +41,7 @@ def sqlite(tmp_path: Path) -> Iterator[SqliteStore]:
     made.close()
 
 
-def take(
+def store_records(
     store: SqliteStore, records: Sequence[Record], check: SignatureCheck = SignatureCheck.EACH
 ) -> None:
     store.commit([admit(store.view(records), records, check)], durable=False)
@@ -57,7 +57,7 @@ def busy(name: str = "ada") -> Author:
     author.propose(lot)
     author.handover(lot, second, 15, author.commit(second))
     author.note()
-    author.vouch(named("friend"))
+    author.vouch(hash_of("friend"))
     return author
 
 
@@ -69,7 +69,7 @@ def test_erased_payloads_are_distinguished_from_those_that_never_arrived(
 ) -> None:
     ada = busy()
     bare = [Record(r.entry) if r.entry.seq == 6 else r for r in ada.records]
-    take(store, bare)
+    store_records(store, bare)
     assert store.erase_payload(ada.records[1].entry.id)
     assert store.erased(ada.public) == {2}
     report = audit(store, NOW_MS)
@@ -82,7 +82,7 @@ def test_erased_payloads_are_distinguished_from_those_that_never_arrived(
 
 def test_entries_after_a_corrupt_entry_can_be_restored_once_it_is_refetched(tmp_path: Path) -> None:
     ada, store = busy(), SqliteStore(tmp_path / "l.db")
-    take(store, ada.records)
+    store_records(store, ada.records)
     whole = store.derived(ada.public)
     # Entries 4 and 7 are corrupt. An erased payload is not restored.
     store.erase_payload(ada.records[5].entry.id)
@@ -90,15 +90,15 @@ def test_entries_after_a_corrupt_entry_can_be_restored_once_it_is_refetched(tmp_
         store._db.execute("UPDATE entries SET raw = zeroblob(90) WHERE place & 255 = ?", (seq,))
     store.cut(ada.public, 3, "damaged")
     assert store.restorable_records(9) == []
-    take(store, ada.records[3:4])
+    store_records(store, ada.records[3:4])
     assert [record.entry.seq for record in store.restorable_records(1)] == [5]
     found = store.restorable_records(9)
     assert [record.entry.id for record in found] == [one.entry.id for one in ada.records[4:6]]
     assert found[1].payload is None
-    take(store, found)
+    store_records(store, found)
     assert store.restorable_records(9) == []
-    take(store, ada.records[6:7])
-    take(store, store.restorable_records(9))
+    store_records(store, ada.records[6:7])
+    store_records(store, store.restorable_records(9))
     assert store.derived(ada.public) == whole
     assert store.erased(ada.public) == {6}
     # A chain truncated to zero entries can still be restored, but a deleted chain cannot.
@@ -111,31 +111,31 @@ def test_entries_after_a_corrupt_entry_can_be_restored_once_it_is_refetched(tmp_
 
 def test_an_abandoned_or_conflicting_branch_is_not_restored(tmp_path: Path) -> None:
     ada, store = busy(), SqliteStore(tmp_path / "l.db")
-    take(store, ada.records)
+    store_records(store, ada.records)
     store.cut(ada.public, 3, ABANDONED)
     assert store.restorable_records(9) == []
-    take(store, ada.records[3:])
+    store_records(store, ada.records[3:])
     store.cut(ada.public, 4, "damaged")
     assert store.restorable_records(9) != []
     store.cut(ada.public, 2, "damaged")
     other = ada.fork(3)
-    take(store, [other.note() for _ in range(2)])
+    store_records(store, [other.note() for _ in range(2)])
     assert store.restorable_records(9) == []
     store.close()
 
 
 def test_an_erased_payload_is_never_stored_again(store: SqliteStore) -> None:
     ada = busy()
-    take(store, ada.records)
+    store_records(store, ada.records)
     offer = ada.records[1]
     store.erase_payload(offer.entry.id)
-    take(store, [offer])
+    store_records(store, [offer])
     assert offer.payload is not None
     assert not store.add_payload(offer.entry.id, SALT, offer.payload)
     # The payload stays erased even if the whole chain is set aside and fetched again.
     store.cut(ada.public, 0, "a test")
     assert store.head(ada.public) is None
-    take(store, ada.records)
+    store_records(store, ada.records)
     held = store.record(offer.entry.id)
     assert held is not None
     assert held.payload is None
@@ -151,7 +151,7 @@ def test_the_sqlite_store_and_the_model_store_derive_the_same_data_from_a_chain(
     ada = busy()
     stores: list[SqliteStore] = [ModelStore(), SqliteStore(tmp_path / "l.db")]
     for each in stores:
-        take(each, ada.records)
+        store_records(each, ada.records)
     found = [each.derived(ada.public) for each in stores]
     assert found[0] == found[1]
     assert set(found[0].lots) == {2}
@@ -167,7 +167,7 @@ def test_entries_cut_off_a_chain_are_removed_and_can_be_stored_again(
 ) -> None:
     ada, bob = busy(), busy("bob")
     for author in (ada, bob):
-        take(store, author.records)
+        store_records(store, author.records)
     whole = store.derived(ada.public)
     other = store.derived(bob.public)
     store.cut(ada.public, after_seq, "a test")
@@ -178,7 +178,7 @@ def test_entries_cut_off_a_chain_are_removed_and_can_be_stored_again(
     assert all(seq <= after_seq for seq in store.derived(ada.public).lots)
     assert store.derived(bob.public) == other
     assert store.integrity() == []
-    take(store, ada.records[after_seq:], SignatureCheck.RUNS)
+    store_records(store, ada.records[after_seq:], SignatureCheck.RUNS)
     assert store.derived(ada.public) == whole
     assert store.log(ada.public, None, 99) == ada.records[::-1]
 
@@ -187,7 +187,7 @@ def test_the_intact_prefix_of_a_chain_ends_just_before_the_first_corrupt_entry(
     sqlite: SqliteStore,
 ) -> None:
     ada = busy()
-    take(sqlite, ada.records)
+    store_records(sqlite, ada.records)
     assert sound_to(sqlite, ada.public) == len(ada.records)
     place = sqlite._number(ada.public)
     assert place is not None
@@ -204,7 +204,7 @@ def test_the_audit_reports_an_sqlite_index_with_missing_rows_as_corruption(
     sqlite: SqliteStore,
 ) -> None:
     ada = busy()
-    take(sqlite, ada.records)
+    store_records(sqlite, ada.records)
     before = audit(sqlite, NOW_MS)
     (index,) = sqlite._fetch_row(
         "SELECT name FROM sqlite_schema"
@@ -234,11 +234,11 @@ def test_a_backup_made_between_writes_is_a_single_consistent_file(
     sqlite: SqliteStore, tmp_path: Path
 ) -> None:
     ada = busy()
-    take(sqlite, ada.records[:5])
+    store_records(sqlite, ada.records[:5])
     copy = tmp_path / "copy.db"
     reader = SqliteReader.open(sqlite.path)
     sqlite.backup_to(copy)
-    take(sqlite, ada.records[5:])
+    store_records(sqlite, ada.records[5:])
     assert not copy.with_name("copy.db-wal").exists()
     held = SqliteReader.open(copy)
     head = held.head(ada.public)
@@ -286,7 +286,7 @@ def test_a_ledger_of_every_released_schema_migrates_to_the_current_one(
     assert audit(store, NOW_MS).findings == before.findings
     assert {pair[1:] for pair in store.spoken_since(0)} == {pair[1:] for pair in spoken}
     # The migrated ledger accepts new entries.
-    take(store, busy("new").records)
+    store_records(store, busy("new").records)
     store.close()
 
 
@@ -321,8 +321,8 @@ def test_salvaging_a_ledger_preserves_fraud_proofs_and_records_of_erased_payload
     ada = busy()
     fork = ada.fork(6)
     fork.note(None)
-    take(store, ada.records)
-    take(store, fork.records[5:])
+    store_records(store, ada.records)
+    store_records(store, fork.records[5:])
     store.erase_payload(ada.records[1].entry.id)
     store.note_known({ada.public: NOW_MS})
     rows = {("shop.csv", "Käse"): ListedRow(ada.records[1].entry.id, "digest", 6, NOW_MS)}

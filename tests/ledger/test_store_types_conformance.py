@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 import pytest
 from tests.ledger import model_store
-from tests.ledger.authors import CELL, NOW_MS, SALT, UNTIL_MS, Author, ids, named
+from tests.ledger.authors import CELL, NOW_MS, SALT, UNTIL_MS, Author, hash_of, ids
 from tests.ledger.model_store import ModelStore
 
 from passby.ledger import reader_sqlite, rows_sqlite
@@ -72,7 +72,7 @@ def test_import_bookkeeping_is_committed_with_its_entries_and_can_be_updated_lat
 ) -> None:
     store, reader = pair
     ada = lister()
-    row, step = ListedRow(named("lot"), "digest", 6, 100), ImportStep("a", "eggs", named("lot"))
+    row, step = ListedRow(hash_of("lot"), "digest", 6, 100), ImportStep("a", "eggs", hash_of("lot"))
     batch = admit(store.view(ada.records), ada.records, SignatureCheck.EACH)
     batch.notes = [
         NoteChanges(rows={("a", "eggs"): row, ("b", "eggs"): row}, run="1", steps=[step, step]),
@@ -127,7 +127,7 @@ def test_the_undo_log_of_an_import_keeps_only_its_newest_steps_up_to_a_limit(
     for module in (memory_store, rows_sqlite):
         monkeypatch.setattr(module, "IMPORT_STEPS_MAX", 3)
     for key in "abcd":
-        steps = [ImportStep(file, key, named("lot")) for file in "ab"]
+        steps = [ImportStep(file, key, hash_of("lot")) for file in "ab"]
         store.note(NoteChanges(run="1", steps=steps))
     kept = [(step.source, step.key) for step in store.last_import()[1].values()]
     assert kept == [("b", "c"), ("a", "d"), ("b", "d")]
@@ -135,7 +135,7 @@ def test_the_undo_log_of_an_import_keeps_only_its_newest_steps_up_to_a_limit(
 
 def test_an_empty_store_holds_nothing(pair: tuple[SqliteStore, SqliteReader]) -> None:
     _, reader = pair
-    author, entry_id = named("author"), named("entry")
+    author, entry_id = hash_of("author"), hash_of("entry")
     assert reader.head(author) is None
     assert list(reader.heads()) == []
     assert reader.record(entry_id) is None
@@ -161,7 +161,7 @@ def test_a_bulk_lookup_of_entry_ids_returns_only_the_stored_ids(
     author = lister()
     lot = author.offer(3)
     take(store, author.records)
-    asked = [named(f"entry {number}") for number in range(HELD_ASKED_MAX - 1)]
+    asked = [hash_of(f"entry {number}") for number in range(HELD_ASKED_MAX - 1)]
     assert reader.may_hold(asked) == set()
     assert reader.may_hold([*asked, lot.entry.id]) == {lot.entry.id}
     assert reader.may_hold([]) == set()
@@ -235,8 +235,8 @@ def test_a_validation_view_reads_heads_and_stock_that_it_has_not_prefetched(
     assert view.reserve_at(ada.public, 2) is None
     assert view.reserve_at(ada.public, 2**53 - 1) is None
     assert view.frozen_from(ada.public) is None
-    assert view.head(named("stranger")) is None
-    assert view.lot_at(named("stranger"), 2) is None
+    assert view.head(hash_of("stranger")) is None
+    assert view.lot_at(hash_of("stranger"), 2) is None
 
 
 def test_an_oversized_listing_seq_cannot_address_a_listing_in_another_authors_chain(
@@ -249,7 +249,7 @@ def test_an_oversized_listing_seq_cannot_address_a_listing_in_another_authors_ch
     for number in range(1, 4):
         assert store.view([]).lot_at(ada.public, (number << 32) | 2) is None
         stock = (number << 32 | 2, number << 32 | 2, 0, 1, 99, 1)
-        ada.say(7, refs=(named("p"), named("l")), stock=stock, facts=(1, named("s")))
+        ada.append_entry(7, refs=(hash_of("p"), hash_of("l")), stock=stock, facts=(1, hash_of("s")))
         batch = admit(store.view(ada.records[-1:]), ada.records[-1:], SignatureCheck.EACH)
         assert batch.appended == []
         ada.records.pop()
@@ -413,9 +413,11 @@ def test_withdrawals_and_ratings_can_be_looked_up_by_referenced_entry_and_author
     ada, bob = lister(), Author("bob")
     wanted = ada.request()
     bob.genesis()
-    said = [ada.say(EntryType.WITHDRAW, refs=(wanted.entry.id,), facts=(2,)) for _ in range(6)]
-    theirs = bob.say(EntryType.WITHDRAW, refs=(wanted.entry.id,), facts=(2,))
-    stars = bob.say(EntryType.RATING, b"\x80", refs=(wanted.entry.id,), facts=(5,))
+    said = [
+        ada.append_entry(EntryType.WITHDRAW, refs=(wanted.entry.id,), facts=(2,)) for _ in range(6)
+    ]
+    theirs = bob.append_entry(EntryType.WITHDRAW, refs=(wanted.entry.id,), facts=(2,))
+    stars = bob.append_entry(EntryType.RATING, b"\x80", refs=(wanted.entry.id,), facts=(5,))
     take(store, [*ada.records, *bob.records])
     found = reader.noted(EntryType.WITHDRAW, wanted.entry.id, ada.public)
     assert found == said[:NOTED_MAX]
@@ -458,7 +460,7 @@ def test_a_frozen_authors_offers_and_requests_are_hidden(
     (evidence,) = reader.evidence(ada.public)
     assert reader.evidence() == [evidence]
     assert evidence.elements == ((ada.records[2].entry,), (other.records[2].entry,))
-    assert reader.evidence(named("somebody")) == []
+    assert reader.evidence(hash_of("somebody")) == []
 
 
 def test_a_trade_consists_of_all_entries_that_refer_to_its_proposal(
@@ -469,7 +471,7 @@ def test_a_trade_consists_of_all_entries_that_refer_to_its_proposal(
     lot = ada.offer(10)
     propose = bob.propose(lot)
     reserve = ada.reserve(lot, 1, propose.entry.id)
-    cancel = bob.say(13, refs=(propose.entry.id,), facts=(1,))
+    cancel = bob.append_entry(13, refs=(propose.entry.id,), facts=(1,))
     release = ada.release(lot, reserve)
     other = bob.propose(lot)
     # The lister's entries arrive first, and are indexed without waiting for the proposal.
@@ -490,7 +492,7 @@ def test_reading_a_partys_trade_steps_returns_its_earliest_entries_up_to_the_lim
     lot = ada.offer(10)
     propose = bob.propose(lot)
     reserve = ada.reserve(lot, 1, propose.entry.id)
-    cancels = [bob.say(13, refs=(propose.entry.id,), facts=(1,)) for _ in range(3)]
+    cancels = [bob.append_entry(13, refs=(propose.entry.id,), facts=(1,)) for _ in range(3)]
     bob.propose(lot)
     take(store, ada.records)
     take(store, bob.records)
@@ -498,7 +500,7 @@ def test_reading_a_partys_trade_steps_returns_its_earliest_entries_up_to_the_lim
     assert reader.steps(trade, ada.public, 9) == [reserve]
     assert reader.steps(trade, bob.public, 9) == [propose, *cancels]
     assert reader.steps(trade, bob.public, 2) == [propose, cancels[0]]
-    assert reader.steps(trade, named("somebody"), 9) == []
+    assert reader.steps(trade, hash_of("somebody"), 9) == []
     assert reader.steps(lot.entry.id, ada.public, 9) == []
 
 
@@ -529,7 +531,7 @@ def test_a_payload_can_be_added_later_if_it_matches_the_hash(store: SqliteStore)
     assert store.record(note.entry.id) == bare[1]
     assert store.add_payload(note.entry.id, SALT, b"\x81\xa1a\x01")
     assert store.record(note.entry.id) == note
-    assert not store.add_payload(named("unknown"), SALT, b"\x80")
+    assert not store.add_payload(hash_of("unknown"), SALT, b"\x80")
 
 
 def test_an_erased_payload_stays_erased(store: SqliteStore) -> None:
@@ -541,7 +543,7 @@ def test_an_erased_payload_stays_erased(store: SqliteStore) -> None:
     assert not store.add_payload(note.entry.id, SALT, b"\x80")
     take(store, ada.records)
     assert store.record(note.entry.id) == Record(note.entry)
-    assert not store.erase_payload(named("unknown"))
+    assert not store.erase_payload(hash_of("unknown"))
 
 
 def test_a_rebuild_gives_the_same_derived_data(store: SqliteStore) -> None:
@@ -602,7 +604,7 @@ def test_only_an_authors_newest_vouches_are_read_if_there_are_more_than_the_limi
     for module in (model_store, reader_sqlite):
         monkeypatch.setattr(module, "VOUCHES_READ_MAX", 4)
     ada = lister("ada")
-    people = [named(f"friend {number}") for number in range(4)]
+    people = [hash_of(f"friend {number}") for number in range(4)]
     for person in people:
         ada.vouch(person)
     ada.vouch(people[3], stands=False)
@@ -616,7 +618,7 @@ def test_active_vouches_are_returned_in_order(
 ) -> None:
     store, reader = pair
     ada = lister()
-    people = [named(name) for name in ("bob", "cleo", "dirk")]
+    people = [hash_of(name) for name in ("bob", "cleo", "dirk")]
     for person in people:
         ada.vouch(person)
     ada.vouch(people[1], stands=False)
@@ -633,7 +635,7 @@ def test_an_authors_footprint_gives_the_stored_bytes_and_the_cell_of_the_first_l
     pair: tuple[SqliteStore, SqliteReader],
 ) -> None:
     store, reader = pair
-    ada, bob, nobody = lister(), lister("bob"), named("nobody")
+    ada, bob, nobody = lister(), lister("bob"), hash_of("nobody")
     ada.note()
     ada.request()
     ada.offer(3)
@@ -647,7 +649,7 @@ def test_an_authors_first_seen_time_does_not_change_until_the_chain_is_deleted(
     pair: tuple[SqliteStore, SqliteReader],
 ) -> None:
     store, reader = pair
-    ada, nobody = lister(), named("nobody")
+    ada, nobody = lister(), hash_of("nobody")
     take(store, ada.records)
     assert reader.known_since(ada.public) is None
     store.note_known({ada.public: 5, nobody: 5})
@@ -672,7 +674,7 @@ def test_deleting_a_chain_removes_its_data_and_allows_it_to_be_fetched_again(
     store.erase_payload(lot.entry.id)
     bob.request()
     take(store, bob.records[-1:])
-    assert store.forget([ada.public, named("nobody")]) == [lot.entry.id]
+    assert store.forget([ada.public, hash_of("nobody")]) == [lot.entry.id]
     assert [author for author, _ in store.heads()] == [bob.public]
     assert store.record(lot.entry.id) is None
     assert store.lot(lot.entry.id) is None
@@ -732,7 +734,7 @@ def test_an_author_is_active_in_the_cells_of_its_offers_and_requests(
     take(store, ada.records[2:])
     assert reader.spoken(ada.public) == {11: last.entry.at_ms, 22: last.entry.at_ms - 1}
     assert [pair[1:] for pair in reader.spoken_since(told[0])] == [(ada.public, 22)]
-    assert reader.spoken(named("nobody")) == {}
+    assert reader.spoken(hash_of("nobody")) == {}
 
 
 def test_all_parties_of_a_trade_are_active_in_the_cells_of_its_listings(
@@ -808,4 +810,4 @@ def test_reading_raw_rows_returns_each_entrys_bytes_payload_and_verified_flag(
             assert record.payload is not None
             assert carried == record.salt + record.payload
     assert [bool(row[4]) for row in reader.stored(ada.public, 5, 9)] == [True]
-    assert reader.stored(ada.public, 6, 9) == reader.stored(named("nobody"), 1, 9) == []
+    assert reader.stored(ada.public, 6, 9) == reader.stored(hash_of("nobody"), 1, 9) == []

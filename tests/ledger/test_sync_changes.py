@@ -122,7 +122,7 @@ def frames(data: bytes) -> list[tuple[int, bytes]]:
     return found
 
 
-def talk(left: Side, right: Side) -> tuple[int, int]:
+def exchange(left: Side, right: Side) -> tuple[int, int]:
     """Exchange bytes until idle. Return (half round trips, bytes excluding ENTRIES frames)."""
     trips = carried = 0
     while True:
@@ -150,7 +150,7 @@ def synced_pair() -> tuple[Side, Side]:
         left.write(key)
     for key in KEYS[60:]:
         right.write(key)
-    talk(left, right)
+    exchange(left, right)
     assert agree(left, right)
     for side in (left, right):
         side.part()
@@ -165,7 +165,7 @@ def test_after_a_disconnect_only_changed_heads_are_announced() -> None:
         left.write(key, 3)
     left.connect()
     right.connect()
-    talk(left, right)
+    exchange(left, right)
     assert agree(left, right)
     assert left.named == 5 + 20  # the chains fetched from right also count as changes
     assert right.named <= 60
@@ -176,13 +176,13 @@ def test_the_resume_state_carries_over_several_disconnects() -> None:
     for _ in range(3):
         left.connect()
         right.connect()
-        talk(left, right)
+        exchange(left, right)
         left.part()
         right.part()
     left.write(KEYS[0])
     left.connect()
     right.connect()
-    talk(left, right)
+    exchange(left, right)
     assert (left.named, right.named) == (1, 0)
 
 
@@ -191,7 +191,7 @@ def test_after_a_restart_all_heads_are_announced_again() -> None:
     left.restart(b"m" * 16)
     left.connect()
     right.connect()
-    talk(left, right)
+    exchange(left, right)
     # A head that one side announces first need not be announced back.
     assert left.named == len(KEYS)
     assert agree(left, right)
@@ -202,7 +202,7 @@ def test_heads_announced_but_not_fetched_are_fetched_after_reconnecting() -> Non
     for key in KEYS[:9]:
         left.write(key)
     right.fetches = False
-    talk(left, right)
+    exchange(left, right)
     left.part()
     right.part()
     assert right.heard is not None
@@ -210,7 +210,7 @@ def test_heads_announced_but_not_fetched_are_fetched_after_reconnecting() -> Non
     right.fetches = True
     left.connect()
     right.connect()
-    talk(left, right)
+    exchange(left, right)
     assert left.named == 0
     assert agree(left, right)
 
@@ -222,7 +222,7 @@ def test_too_many_unfetched_heads_discard_the_resume_state() -> None:
         left.heads[number.to_bytes(32, "big")] = LocalHead(1, b"i" * 32, 0)
     left.changes = HeadChanges(b"l" * 16, left.heads)
     left.connect()
-    talk(left, right)
+    exchange(left, right)
     right.part()
     assert right.heard is None
 
@@ -233,12 +233,12 @@ def test_an_unchanged_conflicting_head_is_not_announced_again_on_resume() -> Non
     left.write(KEYS[1])
     left.connect()
     right.connect()
-    talk(left, right)
+    exchange(left, right)
     right.part()
     assert right.heard is not None
     right.connect()
     left.connect()
-    talk(left, right)
+    exchange(left, right)
     # The conflicting head is not announced again, even if the receiver has since truncated the
     # chain or resolved the fork. A node that discards a chain requests all heads instead.
     assert not any(isinstance(event, HeadConflict) for event in right.seen)
@@ -258,7 +258,7 @@ def test_resuming_from_an_unknown_change_number_announces_all_chain_heads() -> N
     right.heard = ResumeState(b"l" * 16, left.changes.number + 1, {})
     left.connect()
     right.connect()
-    talk(left, right)
+    exchange(left, right)
     assert left.named == len(KEYS)
 
 
@@ -285,7 +285,7 @@ def test_no_change_is_missed_across_random_disconnects(seed: int) -> None:
         right.part()
     left.connect()
     right.connect()
-    talk(left, right)
+    exchange(left, right)
     assert agree(left, right)
 
 
@@ -299,7 +299,7 @@ def test_resuming_with_100_new_chains_among_10000_costs_one_round_trip_and_under
         side.changes = HeadChanges(side.changes.instance, side.heads)
     left.connect()
     right.connect()
-    talk(left, right)
+    exchange(left, right)
     left.part()
     right.part()
     for number in range(100):
@@ -317,7 +317,7 @@ def test_resuming_with_100_new_chains_among_10000_costs_one_round_trip_and_under
     right.part()
     left.connect()
     right.connect()
-    _, carried = talk(left, right)
+    _, carried = exchange(left, right)
     assert carried < 8192
     assert agree(left, right)
 

@@ -77,12 +77,12 @@ ILLEGAL = [(phase, kind) for phase in Phase for kind in SAID if kind not in TRAN
 
 def open_session(local: dict[bytes, LocalHead] | None = None) -> SyncSession:
     session = SyncSession(NETWORK, local or {}, lambda _: SEQ_MAX)
-    hear(session, TO_PHASE[Phase.LIVE])
+    receive_events(session, TO_PHASE[Phase.LIVE])
     session.data_to_send()
     return session
 
 
-def hear(session: SyncSession, data: bytes) -> list[object]:
+def receive_events(session: SyncSession, data: bytes) -> list[object]:
     session.receive_data(data)
     events: list[object] = []
     while (event := session.next_event()) is not None:
@@ -90,9 +90,9 @@ def hear(session: SyncSession, data: bytes) -> list[object]:
     return events
 
 
-def refused(session: SyncSession, data: bytes) -> Code:
+def refusal_code(session: SyncSession, data: bytes) -> Code:
     with pytest.raises(RemoteError) as caught:
-        hear(session, data)
+        receive_events(session, data)
     # The error is raised again if the caller keeps reading events.
     with pytest.raises(RemoteError):
         session.next_event()
@@ -102,16 +102,16 @@ def refused(session: SyncSession, data: bytes) -> Code:
 @pytest.mark.parametrize(("phase", "kind"), ILLEGAL, ids=lambda part: part.name.lower())
 def test_a_message_in_the_wrong_phase_is_refused(phase: Phase, kind: FrameKind) -> None:
     session = SyncSession(NETWORK, {}, lambda _: SEQ_MAX)
-    hear(session, TO_PHASE[phase])
+    receive_events(session, TO_PHASE[phase])
     assert session.theirs is phase
-    assert refused(session, SAID[kind]) is Code.OUT_OF_ORDER
+    assert refusal_code(session, SAID[kind]) is Code.OUT_OF_ORDER
 
 
 @pytest.mark.parametrize("phase", [Phase.START, Phase.OVER])
 def test_even_an_unknown_message_is_refused_before_hello_or_after_done(phase: Phase) -> None:
     session = SyncSession(NETWORK, {}, lambda _: SEQ_MAX)
-    hear(session, TO_PHASE[phase])
-    assert refused(session, frame(99, b"hint")) is Code.OUT_OF_ORDER
+    receive_events(session, TO_PHASE[phase])
+    assert refusal_code(session, frame(99, b"hint")) is Code.OUT_OF_ORDER
 
 
 def test_every_session_phase_is_reachable_and_only_the_last_is_terminal() -> None:
@@ -123,7 +123,7 @@ def test_every_session_phase_is_reachable_and_only_the_last_is_terminal() -> Non
 def test_a_peer_from_another_network_is_refused_without_a_penalty() -> None:
     session = SyncSession(NETWORK, {A: LocalHead(1, b"i" * 32, 0)}, lambda _: SEQ_MAX)
     with pytest.raises(RemoteError) as caught:
-        hear(session, encode_message(Hello(b"m" * 32)))
+        receive_events(session, encode_message(Hello(b"m" * 32)))
     assert caught.value.code is Code.VERSION
     assert caught.value.penalty == 0
     session.data_to_send()
@@ -132,39 +132,39 @@ def test_a_peer_from_another_network_is_refused_without_a_penalty() -> None:
 
 def test_a_session_negotiates_only_the_features_that_both_peers_support() -> None:
     session = SyncSession(NETWORK, {}, lambda _: SEQ_MAX, features=0b0110)
-    (event,) = hear(session, encode_message(Hello(NETWORK, features=0b1100)))
+    (event,) = receive_events(session, encode_message(Hello(NETWORK, features=0b1100)))
     assert event.features == 0b0100  # type: ignore[attr-defined]  # the event is HelloReceived
 
 
 def test_an_unrequested_entry_is_refused() -> None:
-    assert refused(open_session(), entries(1)) is Code.OUT_OF_ORDER
+    assert refusal_code(open_session(), entries(1)) is Code.OUT_OF_ORDER
 
 
 @pytest.mark.parametrize("seqs", [(2,), (1, 1), (1, 3), (1, 2, 3, 4)], ids=str)
 def test_entries_outside_the_requested_range_are_refused(seqs: tuple[int, ...]) -> None:
     session = open_session()
     session.want(A, 1, 3)
-    assert refused(session, entries(*seqs)) is Code.OUT_OF_ORDER
+    assert refusal_code(session, entries(*seqs)) is Code.OUT_OF_ORDER
 
 
 def test_an_end_frame_for_a_chain_that_was_not_requested_is_refused() -> None:
-    assert refused(open_session(), SAID[FrameKind.END]) is Code.OUT_OF_ORDER
+    assert refusal_code(open_session(), SAID[FrameKind.END]) is Code.OUT_OF_ORDER
 
 
 def test_an_end_frame_at_the_wrong_seq_is_refused() -> None:
     session = open_session()
     session.want(A, 2, 3)
-    assert refused(session, SAID[FrameKind.END]) is Code.OUT_OF_ORDER
+    assert refusal_code(session, SAID[FrameKind.END]) is Code.OUT_OF_ORDER
 
 
 def test_a_second_request_for_a_chain_is_refused_while_the_first_is_open() -> None:
     session = open_session()
-    hear(session, SAID[FrameKind.WANT])
-    assert refused(session, SAID[FrameKind.WANT]) is Code.OUT_OF_ORDER
+    receive_events(session, SAID[FrameKind.WANT])
+    assert refusal_code(session, SAID[FrameKind.WANT]) is Code.OUT_OF_ORDER
 
 
 def test_a_flow_control_credit_for_more_bytes_than_were_sent_is_refused() -> None:
-    assert refused(open_session(), SAID[FrameKind.CREDIT]) is Code.FLOOD
+    assert refusal_code(open_session(), SAID[FrameKind.CREDIT]) is Code.FLOOD
 
 
 @pytest.mark.slow
@@ -174,17 +174,17 @@ def test_records_beyond_the_flow_control_credit_are_refused() -> None:
     session.want(A, 1, 2**31)
     seq = 1
     while session.in_flight + 1500 * record(2).size <= CREDIT_MAX:
-        hear(session, entries(*range(seq, seq + 1500)))
+        receive_events(session, entries(*range(seq, seq + 1500)))
         seq += 1500
-    assert refused(session, entries(*range(seq, seq + 1500))) is Code.FLOOD
+    assert refusal_code(session, entries(*range(seq, seq + 1500))) is Code.FLOOD
 
 
 def test_too_many_open_chain_requests_are_refused_as_a_flood() -> None:
     session = open_session()
     batches = WANTS_OPEN_MAX // WANTS_PER_FRAME_MAX
     for batch in range(batches):
-        hear(session, wants(batch))
-    assert refused(session, wants(batches)) is Code.FLOOD
+        receive_events(session, wants(batch))
+    assert refusal_code(session, wants(batches)) is Code.FLOOD
 
 
 def wants(batch: int, to_seq: int = 1) -> bytes:
@@ -199,17 +199,17 @@ def wants(batch: int, to_seq: int = 1) -> bytes:
 def test_repeatedly_requesting_and_cancelling_without_reading_is_refused_as_a_flood() -> None:
     session = open_session()
     for _ in range(WANTS_OPEN_MAX // WANTS_PER_FRAME_MAX):
-        hear(session, wants(0))
-        hear(session, wants(0, to_seq=0))
-    hear(session, wants(0))
-    assert refused(session, wants(0, to_seq=0)) is Code.FLOOD
+        receive_events(session, wants(0))
+        receive_events(session, wants(0, to_seq=0))
+    receive_events(session, wants(0))
+    assert refusal_code(session, wants(0, to_seq=0)) is Code.FLOOD
 
 
 def test_unknown_messages_are_ignored_up_to_the_flood_limit() -> None:
     session = open_session()
     hint = frame(99, bytes(SMALL_FRAME))
-    assert hear(session, hint * UNKNOWN_FRAMES_MAX) == []
-    assert refused(session, hint) is Code.FLOOD
+    assert receive_events(session, hint * UNKNOWN_FRAMES_MAX) == []
+    assert refusal_code(session, hint) is Code.FLOOD
 
 
 def test_the_number_of_remembered_peer_heads_is_bounded() -> None:
@@ -219,20 +219,20 @@ def test_the_number_of_remembered_peer_heads_is_bounded() -> None:
             NamedHead(number.to_bytes(32, "big"), 1, b"12345678")
             for number in range(start, start + 4096)
         )
-        hear(session, encode_message(Heads(tuple(named))))
+        receive_events(session, encode_message(Heads(tuple(named))))
     assert len(session._their_heads) == PEER_HEADS_MAX
 
 
 def test_a_chain_head_announced_twice_emits_only_one_event() -> None:
     session = open_session()
-    assert len(hear(session, SAID[FrameKind.HEADS])) == 1
-    assert hear(session, SAID[FrameKind.HEADS]) == []
+    assert len(receive_events(session, SAID[FrameKind.HEADS])) == 1
+    assert receive_events(session, SAID[FrameKind.HEADS]) == []
 
 
 def test_a_done_message_from_the_peer_cancels_our_open_requests() -> None:
     session = open_session()
     session.want(A, 1, 3)
-    hear(session, SAID[FrameKind.DONE])
+    receive_events(session, SAID[FrameKind.DONE])
     assert not session.is_asking(A)
     session.receive_eof()
     while session.data_to_send():
@@ -243,7 +243,7 @@ def test_a_done_message_from_the_peer_cancels_our_open_requests() -> None:
 def test_a_request_to_follow_a_chain_that_was_never_announced_raises_remote_error() -> None:
     session = open_session()
     with pytest.raises(RemoteError) as caught:
-        hear(session, encode_message(Follows((Follow(0, 1),))))
+        receive_events(session, encode_message(Follows((Follow(0, 1),))))
     assert caught.value.code is Code.BAD_FIELD
 
 
@@ -260,7 +260,7 @@ def test_a_chain_can_be_requested_again_after_its_bisection_is_stopped() -> None
     session = open_session({A: LocalHead(3, b"i" * 32, 0)})
     session.bisect(A, 3)
     session.bisect(A, 3)
-    (compare,) = hear(session, entries(3))
+    (compare,) = receive_events(session, entries(3))
     assert session.is_asking(A)
     session.stop(A)
     assert not session.is_asking(A)
@@ -268,13 +268,13 @@ def test_a_chain_can_be_requested_again_after_its_bisection_is_stopped() -> None
     session.compared(compare, b"i" * 32)
     assert session.next_event() == Ended(A, complete=False)
     session.follow(A, 4)
-    (received, *_) = hear(session, entries(4))
+    (received, *_) = receive_events(session, entries(4))
     assert isinstance(received, Received)
 
 
 def test_sending_entries_out_of_the_requested_order_raises_value_error() -> None:
     session = open_session({A: LocalHead(3, record(3).entry.id, 0)})
-    hear(session, SAID[FrameKind.WANT])
+    receive_events(session, SAID[FrameKind.WANT])
     assert session.next_wanted() is not None
     with pytest.raises(ValueError, match="next"):
         session.send_entries(A, [encode_record(record(2))])
@@ -286,7 +286,7 @@ def test_arbitrary_peer_input_yields_events_or_a_remote_error(parts: list[bytes]
     session.want(A, 3, 5)
     try:
         for part in parts:
-            hear(session, part)
+            receive_events(session, part)
             while (wanted := session.next_wanted()) is not None:
                 session.send_entries(wanted.author, [encode_record(record(wanted.from_seq))])
             while session.data_to_send():

@@ -22,7 +22,7 @@ def fork(name: str, at_seq: int = 3) -> Proof:
     for _ in range(4):
         one.note()
     other = one.fork(at_seq)
-    other.say(201)
+    other.append_entry(201)
     elements = sorted(
         ((author.records[at_seq - 1].entry,) for author in (one, other)), key=lambda at: at[0].id
     )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.ledger.test_sync_changes import KEYS, NETWORK, Side, frames, talk
+from tests.ledger.test_sync_changes import KEYS, NETWORK, Side, exchange, frames
 
 from passby.ledger.sync import SyncSession
 from passby.ledger.sync_events import Introduced, ListRead
@@ -67,7 +67,7 @@ def stored_authors(side: Side) -> set[int]:
 
 def test_a_peer_receives_only_the_chains_of_authors_active_in_its_cells() -> None:
     left, right = pair(scope(OWN[1], HERE))
-    talk(left, right)
+    exchange(left, right)
     assert stored_authors(right) == {0, 1, 2, 3}
     assert Introduced(OWN[0]) in right.seen
     assert ListRead() in right.seen
@@ -77,14 +77,14 @@ def test_a_peer_receives_the_chains_named_in_its_scope_and_the_senders_own_chain
     left, right = pair(scope(OWN[1], authors=(5, 8)))
     left.scope = scope(KEYS[9].public, HERE)
     left.connect()
-    talk(left, right)
+    exchange(left, right)
     assert stored_authors(right) == {5, 8, 9}
 
 
 @pytest.mark.parametrize("theirs", [None, Scope(OWN[1], None)], ids=["knows no scopes", "all"])
 def test_a_peer_with_an_unrestricted_scope_receives_everything(theirs: Scope | None) -> None:
     left, right = pair(theirs)
-    talk(left, right)
+    exchange(left, right)
     assert stored_authors(right) == set(range(10))
 
 
@@ -103,30 +103,30 @@ def test_no_head_is_announced_before_the_scope_is_received() -> None:
 
 def test_an_author_that_becomes_active_in_a_peers_cell_is_announced() -> None:
     left, right = pair(scope(OWN[1], HERE))
-    talk(left, right)
+    exchange(left, right)
     left.write(KEYS[4], 2)
-    talk(left, right)
+    exchange(left, right)
     assert 4 not in stored_authors(right)
     left.mark_active(4, HERE)
-    talk(left, right)
+    exchange(left, right)
     assert stored_authors(right) == {0, 1, 2, 3, 4}
     assert right.heads[KEYS[4].public].seq == 3
 
 
 def test_a_scope_change_announces_only_the_newly_included_heads() -> None:
     left, right = pair(scope(OWN[1], HERE))
-    talk(left, right)
+    exchange(left, right)
     named = left.named
     right.rescope(scope(OWN[1], HERE, authors=(8,)))
-    talk(left, right)
+    exchange(left, right)
     assert stored_authors(right) == {0, 1, 2, 3, 8}
     right.rescope(scope(OWN[1], THERE))
-    talk(left, right)
+    exchange(left, right)
     assert stored_authors(right) == {0, 1, 2, 3, 4, 5, 6, 7, 8}
     assert left.named == named + 1 + 4
     # Changing back does not repeat earlier announcements.
     right.rescope(scope(OWN[1], HERE, THERE))
-    talk(left, right)
+    exchange(left, right)
     assert left.named == named + 5
 
 
@@ -137,12 +137,12 @@ def after_first_session(left: ScopedSide, right: ScopedSide) -> None:
     left.write(KEYS[4])
     left.connect()
     right.connect()
-    talk(left, right)
+    exchange(left, right)
 
 
 def test_resuming_with_the_same_cells_announces_only_changes() -> None:
     left, right = pair(scope(OWN[1], HERE))
-    talk(left, right)
+    exchange(left, right)
     after_first_session(left, right)
     assert left.named == 1
     assert right.heads[KEYS[0].public].seq == 2
@@ -150,7 +150,7 @@ def test_resuming_with_the_same_cells_announces_only_changes() -> None:
 
 def test_resuming_with_more_authors_also_announces_those_authors() -> None:
     left, right = pair(scope(OWN[1], HERE))
-    talk(left, right)
+    exchange(left, right)
     right.scope = scope(OWN[1], HERE, authors=(8,))
     after_first_session(left, right)
     assert left.named == 2
@@ -160,7 +160,7 @@ def test_resuming_with_more_authors_also_announces_those_authors() -> None:
 @pytest.mark.parametrize("live", [True, False], ids=["in the session", "between two"])
 def test_resuming_with_more_cells_announces_all_authors_in_them(*, live: bool) -> None:
     left, right = pair(scope(OWN[1], HERE))
-    talk(left, right)
+    exchange(left, right)
     wider = scope(OWN[1], HERE, THERE)
     if live:
         # Disconnect before the other side has received the new scope.
@@ -185,10 +185,10 @@ def test_a_peer_that_changes_its_scope_too_often_is_disconnected() -> None:
 
 def test_a_side_that_reaches_the_limit_of_scope_changes_ends_the_session() -> None:
     left, right = pair(scope(OWN[1], HERE))
-    talk(left, right)
+    exchange(left, right)
     for number in range(SCOPES_MAX):
         right.rescope(scope(OWN[1], HERE, 100 + number))
-        talk(left, right)
+        exchange(left, right)
     assert right.session.is_over
     assert left.session.is_over
 

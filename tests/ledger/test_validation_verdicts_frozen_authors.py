@@ -44,7 +44,7 @@ class FrozenSellerLedger:
             batch = admit(store.view(author.records), author.records, SignatureCheck.RUNS)
             store.commit([batch], durable=False)
         other = self.anna.fork(2)
-        other.say(201)
+        other.append_entry(201)
         sides = ((self.lot.entry,), (other.records[1].entry,))
         evidence = Evidence(self.anna.public, 2, EvidenceKind.FORK, FORK_RULE, sides)
         store.commit([accuse(store.view([]), evidence)], durable=False)
@@ -61,7 +61,7 @@ def test_a_frozen_author_can_still_cancel_a_trade_and_release_its_stock(
     store: SqliteStore, check: SignatureCheck
 ) -> None:
     street = FrozenSellerLedger(store)
-    cancel = street.anna.say(EntryType.CANCEL, refs=(street.propose.entry.id,), facts=(0,))
+    cancel = street.anna.append_entry(EntryType.CANCEL, refs=(street.propose.entry.id,), facts=(0,))
     assert isinstance(outcome(store, cancel, check), Append)
     release = street.anna.release(street.lot, street.reserve)
     assert isinstance(outcome(store, release, check), Append)
@@ -88,7 +88,7 @@ def test_a_frozen_authors_entries_are_refused_unless_they_validly_end_a_known_tr
         (EntryType.CANCEL, {"refs": (trade,), "facts": (0,), "prev": STRANGER}),
         (EntryType.CANCEL, {"refs": (trade,), "facts": (0,), "seq": 9}),
     ):
-        record = street.anna.say(kind, **changes)
+        record = street.anna.append_entry(kind, **changes)
         street.anna.records.pop()
         assert isinstance(outcome(store, record), Frozen)
     assert street.head() == 3
@@ -97,7 +97,7 @@ def test_a_frozen_authors_entries_are_refused_unless_they_validly_end_a_known_tr
 def test_a_cancellation_that_follows_a_refused_entry_is_refused_too(store: SqliteStore) -> None:
     street = FrozenSellerLedger(store)
     note = street.anna.note()
-    cancel = street.anna.say(EntryType.CANCEL, refs=(street.propose.entry.id,), facts=(0,))
+    cancel = street.anna.append_entry(EntryType.CANCEL, refs=(street.propose.entry.id,), facts=(0,))
     batch = admit(store.view([note, cancel]), [note, cancel], SignatureCheck.RUNS)
     assert [type(found) for found in batch.outcomes] == [Frozen, Frozen]
 
@@ -107,7 +107,7 @@ def test_a_frozen_author_cannot_cancel_a_proposal_that_the_seller_never_answered
 ) -> None:
     street = FrozenSellerLedger(store)
     other = street.bo.fork(2)
-    other.say(201)
+    other.append_entry(201)
     sides = ((street.propose.entry,), (other.records[1].entry,))
     bo = street.bo.public
     alone = street.bo.propose(street.lot)
@@ -115,7 +115,7 @@ def test_a_frozen_author_cannot_cancel_a_proposal_that_the_seller_never_answered
     evidence = Evidence(bo, 2, EvidenceKind.FORK, FORK_RULE, sides)
     store.commit([accuse(store.view([]), evidence)], durable=False)
     for propose, verdict in ((alone, Frozen), (street.propose, Append)):
-        cancel = street.bo.say(EntryType.CANCEL, refs=(propose.entry.id,), facts=(0,))
+        cancel = street.bo.append_entry(EntryType.CANCEL, refs=(propose.entry.id,), facts=(0,))
         assert isinstance(outcome(store, cancel), verdict)
         if verdict is Frozen:
             street.bo.records.pop()
@@ -134,7 +134,7 @@ def test_entries_per_trade_are_limited_after_a_freeze(store: SqliteStore) -> Non
     street = FrozenSellerLedger(store)
     refs = (street.propose.entry.id, street.reserve.entry.id)
     for number in range(2 * TRADE_STEPS_MAX):
-        outcome(store, street.anna.say(EntryType.RECEIPT, refs=refs, facts=(2, number)))
+        outcome(store, street.anna.append_entry(EntryType.RECEIPT, refs=refs, facts=(2, number)))
     held = [record.entry.author for record in store.trade(refs[0])]
     assert held.count(street.anna.public) == TRADE_STEPS_MAX
     assert street.head() == 2 + TRADE_STEPS_MAX

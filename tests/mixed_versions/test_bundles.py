@@ -1,10 +1,10 @@
 """A buyer requests several items at once in the web app, from a seller on an older release."""
 
 import pytest
-from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.old_release_node import OldReleaseNode
 from tests.mixed_versions.test_latest_release import post, wait_until_listed
 from tests.node.test_node_strangers import online
-from tests.node.web.browsers import CELL, Browser, words
+from tests.node.web.browsers import CELL, Browser, page_text
 from tests.node.web.pages.test_bundle import PRICE, review, submit
 
 from passby.node.clock import machine_clock
@@ -24,7 +24,7 @@ async def test_a_seller_on_an_older_release_gets_a_multi_item_request_from_an_of
         for name, port in zip(("Hub", "Ann"), ports, strict=True)
     )
     ann.home.write_config(with_value(ann.home.config_path.read_text(), "page", "127.0.0.1:0"))
-    bo = FormerNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
+    bo = OldReleaseNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
     old, offer = bo.client, {"side": "offer", "unit": "H87", "amount": 1, "price": PRICE}
     with online(hub):
         link = hub.post("/v1/street/link", {"addresses": [f"127.0.0.1:{ports[0]}"]})["link"]
@@ -38,8 +38,8 @@ async def test_a_seller_on_an_older_release_gets_a_multi_item_request_from_an_of
             ann.post("/v1/join", {"address": link})
             buyer = Browser(ann)
             page = review(seller, buyer, *lots)
-            assert "Bo uses an older version of passby" in words(page)
-            trade = submit(buyer, page).goes_to.rpartition("/")[2]
+            assert "Bo uses an older version of passby" in page_text(page)
+            trade = submit(buyer, page).location.rpartition("/")[2]
             path, author = f"/v1/trades/{trade}", ann.get("/v1/id")["author"]
             wait_until_listed(hub.client, f"/v1/ledger/log?author={author}", trade)
         async with bo.running():
@@ -57,4 +57,4 @@ async def test_a_seller_on_an_older_release_gets_a_multi_item_request_from_an_of
                 post(old, f"{path}/paid")
                 for node in (old, ann.client):
                     wait_until_listed(node, path, "SETTLED")
-    assert not bo.complaints()
+    assert not bo.logged_problems()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.old_release_node import OldReleaseNode
 from tests.mixed_versions.test_latest_release import post, wait_until_listed
 from tests.mixed_versions.test_previous_release import EGGS
 from tests.node.test_node_strangers import online
@@ -22,7 +22,7 @@ async def test_an_older_node_shows_an_update_notice_instead_of_a_photo_and_can_k
 ):
     cell, (port,) = cell_text(cell_at(52.375, 4.884)), free_ports(1)
     ann = LocalNode(tmp_path / "Ann", "Ann", cell, port, machine_clock())
-    bo = FormerNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
+    bo = OldReleaseNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
     new, old = ann.client, bo.client
     with online(ann):
         link = ann.post("/v1/street/link", {"addresses": [f"127.0.0.1:{port}"]})["link"]

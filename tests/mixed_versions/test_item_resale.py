@@ -4,10 +4,15 @@ from __future__ import annotations
 
 import pytest
 from tests.mixed_versions.audit_ledger import audit_ledger
-from tests.mixed_versions.former_node import FormerNode
-from tests.mixed_versions.test_latest_release import all_show, post, take, wait_until_listed
+from tests.mixed_versions.old_release_node import OldReleaseNode
+from tests.mixed_versions.test_latest_release import (
+    post,
+    take_step,
+    wait_until_all_show,
+    wait_until_listed,
+)
 from tests.mixed_versions.test_previous_release import EGGS
-from tests.node.cli.neighbours import joined
+from tests.node.cli.neighbours import connected_pair
 from tests.polling import until
 
 from passby.node.api.client import Client
@@ -31,10 +36,10 @@ def list_new_item(seller: Client, name: str) -> str:
 def hand_over(seller: Client, buyer: Client, lot: str) -> None:
     wait_until_listed(buyer, "/v1/book", lot)
     trade = post(buyer, "/v1/trades", lot=lot)["id"]
-    take(seller, trade, "accept")
-    all_show((seller, buyer), trade, lambda shown: shown["state"], "CONFIRMED")
-    take(seller, trade, "handover", code=buyer.call("GET", f"/v1/trades/{trade}")["code"])
-    all_show((seller, buyer), trade, lambda shown: shown["state"], "IN_CUSTODY")
+    take_step(seller, trade, "accept")
+    wait_until_all_show((seller, buyer), trade, lambda shown: shown["state"], "CONFIRMED")
+    take_step(seller, trade, "handover", code=buyer.call("GET", f"/v1/trades/{trade}")["code"])
+    wait_until_all_show((seller, buyer), trade, lambda shown: shown["state"], "IN_CUSTODY")
 
 
 def owners(node: Client, lot: str) -> int:
@@ -44,9 +49,9 @@ def owners(node: Client, lot: str) -> int:
 async def test_an_older_node_can_buy_a_privately_bought_item_but_gets_no_history_for_it(
     latest_release, tmp_path, capsys
 ):
-    cleo = FormerNode(latest_release, tmp_path / "old", "Cleo", "52.376,4.884")
+    cleo = OldReleaseNode(latest_release, tmp_path / "old", "Cleo", "52.376,4.884")
     async with cleo.running():
-        with joined(tmp_path, "Ann", "Bo") as (anna, bo):
+        with connected_pair(tmp_path, "Ann", "Bo") as (anna, bo):
             ann_api, bo_api = (Client(Home.open(node.path), "") for node in (anna, bo))
             old = cleo.client
             for node in (ann_api, bo_api):
@@ -69,6 +74,6 @@ async def test_an_older_node_can_buy_a_privately_bought_item_but_gets_no_history
             hand_over(bo_api, old, resold)
             for node in (ann_api, bo_api, old):
                 assert [peer["score"] for peer in node.call("GET", "/v1/peers")["peers"]] == [0, 0]
-    assert not cleo.complaints()
+    assert not cleo.logged_problems()
     assert latest_release.audit(cleo.ledger, machine_clock()).exit_code == 0
     assert audit_ledger(cleo.ledger, machine_clock()).findings == []

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from tests.mixed_versions.audit_ledger import AuditResult, audit_ledger
-from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.old_release_node import OldReleaseNode
 from tests.mixed_versions.releases import Release
 from tests.mixed_versions.test_previous_release import EGGS
 from tests.node.cli.neighbours import Neighbour
@@ -85,7 +85,7 @@ async def test_both_versions_trade_exchange_messages_and_audit_each_other(
     latest_release: Release, tmp_path: Path
 ) -> None:
     ann = Neighbour(tmp_path / "ann", "Ann", "52.375,4.884")
-    bo = FormerNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
+    bo = OldReleaseNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
     home = Home.open(ann.path)
     new, old = Client(home, ""), bo.client
     async with bo.running():
@@ -99,7 +99,7 @@ async def test_both_versions_trade_exchange_messages_and_audit_each_other(
                 assert [peer["score"] for peer in node.call("GET", "/v1/peers")["peers"]] == [0]
         finally:
             ann.code("down")
-    assert not bo.complaints()
+    assert not bo.logged_problems()
     # Each ledger has both chains. A release need not read the database of a later one.
     clean = AuditResult(chains=2, trades=3, exit_code=0, findings=[])
     assert latest_release.audit(bo.ledger, machine_clock()) == clean
@@ -107,12 +107,12 @@ async def test_both_versions_trade_exchange_messages_and_audit_each_other(
     assert audit_ledger(home.database_path, machine_clock()) == clean
 
 
-def take(node, trade, step, **body):
+def take_step(node, trade, step, **body):
     """POST a trade action such as `accept` to a node, retrying until it succeeds."""
     return until(lambda: post(node, f"/v1/trades/{trade}/{step}", **body))
 
 
-def all_show(nodes, trade, read, expected):
+def wait_until_all_show(nodes, trade, read, expected):
     until(lambda: all(read(node.call("GET", f"/v1/trades/{trade}")) == expected for node in nodes))
 
 
@@ -123,25 +123,29 @@ def discount_and_extend(lender, borrower, agent):
     lot = post(lender, "/v1/lots", lots=[ladder])["results"][0]["id"]
     wait_until_listed(borrower, "/v1/book", lot)
     trade, nodes = post(borrower, "/v1/trades", lot=lot)["id"], (lender, borrower, agent)
-    take(lender, trade, "accept")
-    all_show(nodes, trade, itemgetter("state"), "CONFIRMED")
-    take(lender, trade, "handover", code=borrower.call("GET", f"/v1/trades/{trade}")["code"])
-    all_show(nodes, trade, itemgetter("state"), "IN_CUSTODY")
+    take_step(lender, trade, "accept")
+    wait_until_all_show(nodes, trade, itemgetter("state"), "CONFIRMED")
+    take_step(lender, trade, "handover", code=borrower.call("GET", f"/v1/trades/{trade}")["code"])
+    wait_until_all_show(nodes, trade, itemgetter("state"), "IN_CUSTODY")
     until_ms = machine_clock() + 30 * 86_400_000
-    take(borrower, trade, "later", until_ms=until_ms)
-    take(borrower, trade, "issue", problem="damaged", remedy="discount", amount_minor=1000)
-    all_show(nodes, trade, lambda shown: bool(shown["day_asked"] and shown["issue"]), expected=True)
-    take(agent, trade, "later")
-    take(agent, trade, "accept-issue")
-    all_show(nodes, trade, lambda shown: shown["legs"][0]["back_by_ms"], until_ms)
-    all_show(nodes, trade, lambda shown: [debt["minor"] for debt in shown["debts"]], [3000])
-    take(lender, trade, "paid")
-    take(agent, trade, "refund", amount_minor=500, text="Sorry")
-    all_show(nodes, trade, lambda shown: shown["legs"][0]["refunded_minor"], 500)
+    take_step(borrower, trade, "later", until_ms=until_ms)
+    take_step(borrower, trade, "issue", problem="damaged", remedy="discount", amount_minor=1000)
+    wait_until_all_show(
+        nodes, trade, lambda shown: bool(shown["day_asked"] and shown["issue"]), expected=True
+    )
+    take_step(agent, trade, "later")
+    take_step(agent, trade, "accept-issue")
+    wait_until_all_show(nodes, trade, lambda shown: shown["legs"][0]["back_by_ms"], until_ms)
+    wait_until_all_show(
+        nodes, trade, lambda shown: [debt["minor"] for debt in shown["debts"]], [3000]
+    )
+    take_step(lender, trade, "paid")
+    take_step(agent, trade, "refund", amount_minor=500, text="Sorry")
+    wait_until_all_show(nodes, trade, lambda shown: shown["legs"][0]["refunded_minor"], 500)
 
 
 async def test_both_versions_agree_on_a_discount_and_a_loan_extension(latest_release, tmp_path):
-    bo = FormerNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
+    bo = OldReleaseNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
     async with bo.running():
         with two_devices(tmp_path) as (laptop, phone):
             old = bo.client
@@ -151,7 +155,7 @@ async def test_both_versions_agree_on_a_discount_and_a_loan_extension(latest_rel
             discount_and_extend(laptop, old, phone)
             assert {peer["score"] for peer in old.call("GET", "/v1/peers")["peers"]} == {0}
             assert old.call("GET", "/v1/quotes")["bids"] == []
-    assert not bo.complaints()
+    assert not bo.logged_problems()
 
 
 @contextmanager
@@ -173,7 +177,7 @@ async def test_the_latest_release_shows_an_item_graded_like_new_as_used_and_can_
     latest_release, tmp_path
 ):
     ann = Neighbour(tmp_path / "ann", "Ann", "52.375,4.884")
-    bo = FormerNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
+    bo = OldReleaseNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
     new, old = Client(Home.open(ann.path), ""), bo.client
     async with bo.running():
         try:
@@ -184,8 +188,8 @@ async def test_the_latest_release_shows_an_item_graded_like_new_as_used_and_can_
             wait_until_listed(old, "/v1/book", "Tent")
             assert old.call("GET", f"/v1/lots/{lot}")["condition"] == "used"
             trade = post(old, "/v1/trades", lot=lot, amount=6)["id"]
-            take(new, trade, "accept")
-            all_show((new, old), trade, itemgetter("state"), "CONFIRMED")
+            take_step(new, trade, "accept")
+            wait_until_all_show((new, old), trade, itemgetter("state"), "CONFIRMED")
         finally:
             ann.code("down")
-    assert not bo.complaints()
+    assert not bo.logged_problems()

@@ -10,10 +10,16 @@ from typing import Any
 
 import pytest
 from tests.mixed_versions.audit_ledger import audit_ledger
-from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.old_release_node import OldReleaseNode
 from tests.mixed_versions.releases import Release
 from tests.node.cli.neighbours import Neighbour, join
-from tests.node.features.devices.test_recovery_commands import Again, begun, end, restored, typed
+from tests.node.features.devices.test_recovery_commands import (
+    UninitialisedNode,
+    back_up_and_restore,
+    init_node,
+    run_json_in_subprocess,
+    stop_nodes,
+)
 from tests.polling import until
 
 from passby.node.api.client import Client
@@ -55,21 +61,21 @@ def finish(giver: Neighbour, taker: Any, trade: str) -> None:
     """Hand over, receive and pay."""
     code = until(lambda: taker.call("GET", f"/v1/trades/{trade}")["code"])
     until(lambda: state_of(giver, trade) == "CONFIRMED")
-    until(lambda: typed(giver, "trade", "show", trade)["legs"][0]["committed"])
-    typed(giver, "handover", trade, "--code", code)
+    until(lambda: run_json_in_subprocess(giver, "trade", "show", trade)["legs"][0]["committed"])
+    run_json_in_subprocess(giver, "handover", trade, "--code", code)
     until(lambda: taker.call("GET", f"/v1/trades/{trade}")["legs"][0]["handed_over"])
     taker.call("POST", f"/v1/trades/{trade}/receive", body={})
-    until(lambda: typed(giver, "trade", "show", trade)["legs"][0]["received"])
-    typed(giver, "receive", trade, "--money")
+    until(lambda: run_json_in_subprocess(giver, "trade", "show", trade)["legs"][0]["received"])
+    run_json_in_subprocess(giver, "receive", trade, "--money")
     until(lambda: taker.call("GET", f"/v1/trades/{trade}")["state"] == "SETTLED")
 
 
 async def test_a_replacement_device_finishes_the_trades_of_a_lost_device(
     first_release: Release, tmp_path: Path
 ) -> None:
-    lost = begun(tmp_path, "Anna")
+    lost = init_node(tmp_path, "Anna")
     bo = Neighbour(tmp_path / "b", "Bo", "52.377,4.884")
-    cora = FormerNode(first_release, tmp_path / "c", "Cora", "52.378,4.884")
+    cora = OldReleaseNode(first_release, tmp_path / "c", "Cora", "52.378,4.884")
     stock = tmp_path / "stock.csv"
     rows = [f"Jar {number},food/jars,3,2EUR" for number in range(1, ROWS + 1)]
     stock.write_text("\n".join(["name,category,amount,price", *rows]) + "\n")
@@ -78,30 +84,34 @@ async def test_a_replacement_device_finishes_the_trades_of_a_lost_device(
             for one in (lost, bo):
                 assert one.up()[0] == 0
             join(lost, bo)
-            await cora.post("/v1/join", address=typed(lost, "invite")["link"])
-            typed(lost, "import", str(stock))
-            typed(lost, "offer", "Drill", "--category", "tools", "--price", "10EUR")
-            own = typed(lost, "book", "--own", "--limit", "100")["lots"]
+            await cora.post("/v1/join", address=run_json_in_subprocess(lost, "invite")["link"])
+            run_json_in_subprocess(lost, "import", str(stock))
+            run_json_in_subprocess(
+                lost, "offer", "Drill", "--category", "tools", "--price", "10EUR"
+            )
+            own = run_json_in_subprocess(lost, "book", "--own", "--limit", "100")["lots"]
             assert len(own) == ROWS + 1
             ids = {lot["name"]: lot["id"] for lot in own}
-            ladder = typed(bo, "offer", "Ladder", "--category", "tools", "--price", "5EUR")["id"]
+            ladder = run_json_in_subprocess(
+                bo, "offer", "Ladder", "--category", "tools", "--price", "5EUR"
+            )["id"]
             of_bo = Client(Home.open(bo.path), "")
             until(lambda: is_known(of_bo, ids["Jar 1"]))
             until(lambda: is_known(cora.client, ids["Jar 2"]))
             until(lambda: is_known(Client(Home.open(lost.path), ""), ladder))
-            jar = typed(bo, "propose", ids["Jar 1"], "--amount", "1")["id"]
+            jar = run_json_in_subprocess(bo, "propose", ids["Jar 1"], "--amount", "1")["id"]
             other = (await cora.post("/v1/trades", lot=ids["Jar 2"], amount=1))["id"]
-            climb = typed(lost, "propose", ladder)["id"]
+            climb = run_json_in_subprocess(lost, "propose", ladder)["id"]
             for giver, trade in ((lost, jar), (lost, other), (bo, climb)):
                 until(lambda giver=giver, trade=trade: giver.code("accept", trade) == 0)
             for trade in (jar, other, climb):
                 until(lambda trade=trade: state_of(lost, trade) == "CONFIRMED")
 
-            anna, key = restored(tmp_path, lost, bo)
-            await cora.post("/v1/join", address=typed(anna, "invite")["link"])
-            until(lambda: len(typed(anna, "trade", "list")["trades"]) == 3)
+            anna, key = back_up_and_restore(tmp_path, lost, bo)
+            await cora.post("/v1/join", address=run_json_in_subprocess(anna, "invite")["link"])
+            until(lambda: len(run_json_in_subprocess(anna, "trade", "list")["trades"]) == 3)
             take_over = ["device", "take-over", key[:12], "--yes"]
-            done = typed(anna, *take_over, "--words-file", str(tmp_path / "words"))
+            done = run_json_in_subprocess(anna, *take_over, "--words-file", str(tmp_path / "words"))
             assert len(done["lots"]) == ROWS + 1
             assert {trade["id"] for trade in done["trades"]} == {jar, other, climb}
             assert all(trade["asked"] for trade in done["trades"])
@@ -114,23 +124,23 @@ async def test_a_replacement_device_finishes_the_trades_of_a_lost_device(
             )
             until(lambda: lot_now(cora.client, "Jar 2", key))
             asked = await cora.post("/v1/trades", lot=lot_now(cora.client, "Jar 2", key), amount=1)
-            await cora.sees(asked["id"], "CONFIRMED")
+            await cora.wait_for_trade(asked["id"], "CONFIRMED")
             finish(anna, cora.client, asked["id"])
 
             # Importing the same file adds no duplicates, and every listing can be edited and
             # closed.
-            typed(anna, "import", str(stock))
-            now = typed(anna, "book", "--own", "--limit", "100")["lots"]
+            run_json_in_subprocess(anna, "import", str(stock))
+            now = run_json_in_subprocess(anna, "book", "--own", "--limit", "100")["lots"]
             assert {lot["name"]: lot["id"] for lot in now} == ids
-            typed(anna, "edit", ids["Drill"], "--price", "8EUR")
+            run_json_in_subprocess(anna, "edit", ids["Drill"], "--price", "8EUR")
             of_anna = Client(Home.open(anna.path), "")
             for lot in ids.values():
                 of_anna.call("POST", f"/v1/lots/{lot}/close", body={})
-            assert typed(anna, "book", "--own")["lots"] == []
+            assert run_json_in_subprocess(anna, "book", "--own")["lots"] == []
             for one in (anna, bo):
-                assert typed(one, "audit")["findings"] == []
+                assert run_json_in_subprocess(one, "audit")["findings"] == []
         said = first_release.audit(cora.ledger, machine_clock())
         assert not any("fork" in finding for finding in said.findings)
         assert audit_ledger(cora.ledger, machine_clock()).exit_code == 0
     finally:
-        end(lost, bo, Again(tmp_path / "again"))
+        stop_nodes(lost, bo, UninitialisedNode(tmp_path / "again"))

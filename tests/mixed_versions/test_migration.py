@@ -11,8 +11,8 @@ from tests.crash.test_upgrade import entries, home, left_by_kills  # noqa: F401 
 from tests.data_formats.sample import RESPONSES, SampleNode
 from tests.data_formats.test_format_3 import assert_reports
 from tests.mixed_versions.conftest import _release
-from tests.mixed_versions.former_node import FormerNode
-from tests.node.cli.test_cli_read_only_disk import can_have_still_disks
+from tests.mixed_versions.old_release_node import OldReleaseNode
+from tests.node.cli.test_cli_read_only_disk import can_mount_read_only
 
 from passby.node.home import _state_files
 from passby.node.home._state import documents
@@ -59,7 +59,7 @@ def assert_survives_interruptions(original, scratch):
             shutil.rmtree(path)
 
     check(left_by_kills(scratch))
-    if can_have_still_disks(scratch.parent):
+    if can_mount_read_only(scratch.parent):
         (disk := scratch.with_name("disk")).mkdir()
         script = (
             'mount -t tmpfs -o size=8m tmpfs "$2" && "$0" -m tests.crash.full_disk_upgrader "$@"'
@@ -72,7 +72,7 @@ def assert_survives_interruptions(original, scratch):
 
 
 async def test_formats_1_and_2_migrate_without_loss(release, tmp_path, home):  # noqa: F811
-    old = FormerNode(release, tmp_path / "old", "Bo", "52.377,4.884")
+    old = OldReleaseNode(release, tmp_path / "old", "Bo", "52.377,4.884")
     async with old.running():
         await old.post("/v1/lots", lots=[listing("Jar", category="home/jar")])
         await old.post("/v1/wishes", lot=listing("Saw", side="request", category="tools/saw"))

@@ -16,8 +16,8 @@ from unittest.mock import patch
 
 import pytest
 import trio
-from tests.mixed_versions.both_imported import former, former_imported
-from tests.mixed_versions.former_node import AWAITED, CALLED_OFF
+from tests.mixed_versions.old_release_import import old_module, old_release_imported
+from tests.mixed_versions.old_release_node import CANCELLED_FINDING, MISSING_ENTRIES_FINDING
 from tests.mixed_versions.releases import Release
 
 from passby.ledger.audit import audit
@@ -108,9 +108,9 @@ def test_old_and_new_nodes_do_not_penalise_each_other_during_an_hour_of_new_feat
     first_release: Release, tmp_path: Path
 ) -> None:
     with (
-        former_imported(first_release.sources, tmp_path),
+        old_release_imported(first_release.sources, tmp_path),
         patch.object(handover, "stretch", fast_hash),
-        patch.object(former("node.codes"), "stretch", fast_hash),
+        patch.object(old_module("node.codes"), "stretch", fast_hash),
     ):
         simulate(1, an_hour)
 
@@ -119,13 +119,13 @@ async def an_hour(dice: random.Random) -> None:
     world = MemoryWorld(1)
     today = SimulatedCluster(world, dice, 2)
     # The shared network is the current version's, and needs a gate with an `on_opened` callback.
-    gate = type("Gate", (former("node.gate").Gate,), {"on_opened": lambda _self, _tell: None})
+    gate = type("Gate", (old_module("node.gate").Gate,), {"on_opened": lambda _self, _tell: None})
     before = SimpleNamespace(
         world=SimpleNamespace(node=lambda name: world.node(name, gate())),
         dice=dice,
         starts=lambda _villager: None,
     )
-    make = former("node.simulate.village").Villager
+    make = old_module("node.simulate.village").Villager
     villagers: list[Any] = [*today.villagers, make(before, "bo"), make(before, "cas")]
     async with trio.open_nursery() as nursery:
         for at, villager in enumerate(villagers):
@@ -148,8 +148,10 @@ async def an_hour(dice: random.Random) -> None:
             assert villager.heads() == villagers[0].heads()
         now_ms = ann.clock()
         nursery.cancel_scope.cancel()
-    assert_clean(villagers[:2], audit, now_ms, 4 * [CALLED_OFF])
-    assert_clean(villagers[2:], former("ledger.audit").audit, now_ms, 4 * [AWAITED])
+    assert_clean(villagers[:2], audit, now_ms, 4 * [CANCELLED_FINDING])
+    assert_clean(
+        villagers[2:], old_module("ledger.audit").audit, now_ms, 4 * [MISSING_ENTRIES_FINDING]
+    )
 
 
 def assert_clean(villagers: list[Any], audits: Any, now_ms: int, findings: list[str]) -> None:

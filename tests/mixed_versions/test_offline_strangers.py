@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 from tests.mixed_versions.audit_ledger import AuditResult, audit_ledger
-from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.old_release_node import OldReleaseNode
 from tests.mixed_versions.test_latest_release import post, wait_until_listed
 from tests.mixed_versions.test_previous_release import EGGS
 from tests.node.test_node_strangers import online
@@ -26,7 +26,7 @@ async def test_an_older_and_a_current_node_agree_on_trades_without_being_online_
         LocalNode(tmp_path / name, name, cell, port, machine_clock())
         for name, port in zip(("Hub", "Ann"), ports, strict=True)
     )
-    bo = FormerNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
+    bo = OldReleaseNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
     new, old = ann.client, bo.client
 
     def wait_until_stored(node):
@@ -92,7 +92,7 @@ async def test_an_older_and_a_current_node_agree_on_trades_without_being_online_
                 post(seller, f"{path}/paid")
                 for node in (seller, buyer):
                     wait_until_listed(node, path, "SETTLED")
-    assert not bo.complaints()
+    assert not bo.logged_problems()
     clean = AuditResult(chains=3, trades=2, exit_code=0, findings=[])
     assert latest_release.audit(bo.ledger, machine_clock()) == clean
     assert audit_ledger(ann.home.database_path, machine_clock()) == clean

@@ -1,7 +1,7 @@
 """A node of an older release relays and stores messages that are encrypted to a prekey."""
 
 import pytest
-from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.old_release_node import OldReleaseNode
 from tests.mixed_versions.test_latest_release import wait_until_listed
 from tests.mixed_versions.test_previous_release import EGGS
 from tests.node.test_node_strangers import online
@@ -25,7 +25,7 @@ async def test_an_older_node_forwards_and_stores_messages_encrypted_to_a_prekey(
     )
     for node in (ann, ben):
         node.home.change_setting("tell", "false")  # so that they never connect to each other
-    hub = FormerNode(latest_release, tmp_path / "hub", "Hub", "52.377,4.884")
+    hub = OldReleaseNode(latest_release, tmp_path / "hub", "Hub", "52.377,4.884")
 
     def reply(text, state):
         (thread,) = wait_for("the chat", lambda: ann.get("/v1/threads")["threads"])
@@ -51,7 +51,7 @@ async def test_an_older_node_forwards_and_stores_messages_encrypted_to_a_prekey(
             reply("Held", "held")
         with online(ben):
             wait_until_listed(ben.client, "/v1/threads", "Held")
-    assert not hub.complaints()
+    assert not hub.logged_problems()
     ((_message, key),) = (
         LazyMaps(ann.home.path / "delivery.db").map("prekey_choices", bytes, 9).items()
     )

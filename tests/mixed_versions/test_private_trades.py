@@ -7,7 +7,7 @@ from itertools import permutations
 
 import pytest
 from tests.mixed_versions.audit_ledger import audit_ledger
-from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.old_release_node import OldReleaseNode
 from tests.mixed_versions.test_latest_release import post, wait_until_listed
 from tests.mixed_versions.test_previous_release import EGGS
 from tests.node.test_node_strangers import online
@@ -49,7 +49,7 @@ async def test_buyer_and_price_are_hidden_from_others_only_if_both_parties_run_t
         LocalNode(tmp_path / name, name, cell, port, machine_clock())
         for name, port in zip(NEW, free_ports(3), strict=True)
     ]
-    old = [FormerNode(latest_release, tmp_path / name, name, "52.377,4.884") for name in OLD]
+    old = [OldReleaseNode(latest_release, tmp_path / name, name, "52.377,4.884") for name in OLD]
     nodes = {name: node.client for name, node in zip(NEW + OLD, new + old, strict=True)}
     async with AsyncExitStack() as stack:
         for node in new:
@@ -69,7 +69,7 @@ async def test_buyer_and_price_are_hidden_from_others_only_if_both_parties_run_t
                 assert bool(leg["total_minor"]) is bool(leg["paid_minor"]) is not is_hidden
         for node in nodes.values():
             assert {peer["score"] for peer in node.call("GET", "/v1/peers")["peers"]} == {0}
-    assert not any(node.complaints() for node in old)
+    assert not any(node.logged_problems() for node in old)
     # The other nodes may have stopped in the middle of a trade in which they took no part.
     assert latest_release.audit(old[2].ledger, machine_clock())[1:] == (4, 0, [])
     assert audit_ledger(new[2].home.database_path, machine_clock())[1:] == (4, 0, [])

@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import cast
 
 import pytest
-from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.old_release_node import OldReleaseNode
 from tests.mixed_versions.releases import Release
-from tests.node.networks import Libp2pMaker, eventually
+from tests.node.networks import Libp2pNetworkFactory, eventually
 from tests.node.street import BRAKE_FLUID, street
 
 from passby.node.api.messages import MessagesApi, ThreadsApi
@@ -23,8 +23,8 @@ pytestmark = pytest.mark.e2e
 async def test_an_older_seller_refuses_a_question_without_a_penalty_but_can_chat_about_the_trade(
     first_release: Release, tmp_path: Path
 ) -> None:
-    bo = FormerNode(first_release, tmp_path / "bo", "Bo", "52.377,4.884")
-    async with bo.running(), street(Libp2pMaker(), tmp_path) as here:
+    bo = OldReleaseNode(first_release, tmp_path / "bo", "Bo", "52.377,4.884")
+    async with bo.running(), street(Libp2pNetworkFactory(), tmp_path) as here:
         ann = await here.open("ann")
         link = (await bo.get("/v1/invite"))["link"]
         assert (await ann.participant.joining.join(link))[1] is InviteAnswer.WELCOME
@@ -40,10 +40,10 @@ async def test_an_older_seller_refuses_a_question_without_a_penalty_but_can_chat
         page = make_environment().get_template("chat.html").module
         assert line.lost in page.chat_lines([line], "Bo", None)
         trade = (await ann.participant.desk.propose(lot, 473)).id
-        await bo.sees(trade.hex(), "PROPOSED")
+        await bo.wait_for_trade(trade.hex(), "PROPOSED")
         await talks.say(thread, "Is it?")
         await bo.post(f"/v1/trades/{trade.hex()}/say", text="Yes")
         await eventually(lambda: talks.one(thread)["last"]["text"] == "Yes")
         (seen,) = (await bo.get("/v1/peers"))["peers"]
         assert seen["score"] == 0
-    assert not bo.complaints()
+    assert not bo.logged_problems()

@@ -8,7 +8,7 @@ from copy import copy
 import pytest
 from tests.ledger.test_retractions import vectors
 from tests.mixed_versions.audit_ledger import audit_ledger
-from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.old_release_node import OldReleaseNode
 from tests.node.api.test_retraction import payload_state, post, publish
 from tests.node.cli.neighbours import Neighbour
 from tests.node.market.test_retractions import SECRET, files_with
@@ -25,7 +25,7 @@ async def test_an_older_node_keeps_the_text_of_a_retracted_listing_until_it_is_u
     latest_release, tmp_path
 ):
     ann, cleo = (Neighbour(tmp_path / name, name, "52.375,4.884") for name in ("Ann", "Cleo"))
-    bo = FormerNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
+    bo = OldReleaseNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
 
     def old(path):
         return bo.client.call("GET", path)
@@ -52,7 +52,7 @@ async def test_an_older_node_keeps_the_text_of_a_retracted_listing_until_it_is_u
         finally:
             ann.code("down")
             cleo.code("down")
-    assert not bo.complaints()
+    assert not bo.logged_problems()
     assert latest_release.audit(bo.ledger, machine_clock())[2:] == (0, [])
 
     upgraded = copy(ann)

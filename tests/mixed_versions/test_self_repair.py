@@ -5,10 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.old_release_node import OldReleaseNode
 from tests.mixed_versions.releases import Release
 from tests.mixed_versions.test_previous_release import EGGS
-from tests.node.networks import Libp2pMaker, eventually
+from tests.node.networks import Libp2pNetworkFactory, eventually
 from tests.node.storage.ledger_damage import connect
 from tests.node.street import street
 
@@ -18,7 +18,7 @@ from passby.ledger.store_types import id8
 pytestmark = pytest.mark.e2e
 
 
-async def list_eggs(seller: FormerNode) -> bytes:
+async def list_eggs(seller: OldReleaseNode) -> bytes:
     (listed,) = (await seller.post("/v1/lots", lots=[EGGS]))["results"]
     return bytes.fromhex(listed["id"])
 
@@ -26,8 +26,8 @@ async def list_eggs(seller: FormerNode) -> bytes:
 async def test_lost_entries_and_payloads_are_refetched_from_a_peer_on_an_older_release(
     first_release: Release, tmp_path: Path
 ) -> None:
-    bo = FormerNode(first_release, tmp_path / "bo", "Bo", "52.375,4.884")
-    async with street(Libp2pMaker(), tmp_path) as here, bo.running():
+    bo = OldReleaseNode(first_release, tmp_path / "bo", "Bo", "52.375,4.884")
+    async with street(Libp2pNetworkFactory(), tmp_path) as here, bo.running():
         ann = await here.open("ann")
         lots = [await list_eggs(bo) for _ in range(3)]
         await ann.participant.joining.join((await bo.get("/v1/invite"))["link"])

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 from tests.mixed_versions.audit_ledger import audit_ledger
-from tests.mixed_versions.former_node import FormerNode
+from tests.mixed_versions.old_release_node import OldReleaseNode
 from tests.mixed_versions.releases import Release
-from tests.node.networks import Libp2pMaker, eventually
+from tests.node.networks import Libp2pNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.api.people import PeopleApi
@@ -35,24 +35,24 @@ LADDER = EGGS | {"name": "Ladder", "category": "tools/ladder", "amount": 1, "len
 class Pair:
     """A current node (Ann) and one on an older release (Bo), whose clocks advance together."""
 
-    def __init__(self, here: Street, ann: Household, bo: FormerNode) -> None:
+    def __init__(self, here: Street, ann: Household, bo: OldReleaseNode) -> None:
         self.here, self.ann, self.bo = here, ann, bo
 
     def pass_time(self, ms: int) -> None:
         self.here.pass_time(ms, self.ann)
-        self.bo.turn(self.here.clock.ahead_ms)
+        self.bo.set_clock_offset(self.here.clock.ahead_ms)
 
     async def both_see(self, trade: bytes, state: TradeState) -> None:
         """Wait until both see a trade in the same state, and assert that it has no faults."""
-        assert not (await self.ann.sees(trade, state)).faults
-        assert not (await self.bo.sees(trade.hex(), str(state)))["faults"]
+        assert not (await self.ann.wait_for_trade(trade, state)).faults
+        assert not (await self.bo.wait_for_trade(trade.hex(), str(state)))["faults"]
 
     async def bo_takes(self, **what: Any) -> bytes:
         """Have Ann publish a listing, Bo request it, and Ann accept."""
         lot = (await self.ann.list(**what)).hex()
         await self.bo.until(lambda: self.bo.client.call("GET", f"/v1/lots/{lot}"))
         trade = bytes.fromhex((await self.bo.post("/v1/trades", lot=lot))["id"])
-        await self.ann.sees(trade, TradeState.PROPOSED)
+        await self.ann.wait_for_trade(trade, TradeState.PROPOSED)
         await self.ann.participant.desk.accept(trade)
         await self.both_see(trade, TradeState.CONFIRMED)
         return trade
@@ -75,8 +75,8 @@ class Pair:
 async def test_an_older_node_does_not_treat_trade_incidents_as_protocol_violations(
     first_release: Release, tmp_path: Path
 ) -> None:
-    bo = FormerNode(first_release, tmp_path / "bo", "Bo", "52.377,4.884")
-    async with bo.running(), street(Libp2pMaker(), tmp_path) as here:
+    bo = OldReleaseNode(first_release, tmp_path / "bo", "Bo", "52.377,4.884")
+    async with bo.running(), street(Libp2pNetworkFactory(), tmp_path) as here:
         ann = await here.open("ann")
         link = (await bo.get("/v1/invite"))["link"]
         assert (await ann.participant.joining.join(link))[1] is InviteAnswer.WELCOME
@@ -98,7 +98,7 @@ async def test_an_older_node_does_not_treat_trade_incidents_as_protocol_violatio
         await bo.post(f"/v1/trades/{ladder.hex()}/return", code=code)
         await pair.both_see(ladder, TradeState.RETURNED)
         assert pair.incidents(ladder) == [("late", True)]
-    assert not bo.complaints()
+    assert not bo.logged_problems()
     former = first_release.audit(bo.ledger, here.clock())
     assert (former.exit_code, former.trades, former.findings) == (0, 4, [])
     today = audit_ledger(tmp_path / "ann.db", here.clock())
@@ -114,7 +114,7 @@ async def return_loan_before_receipt(pair: Pair) -> None:
     await eventually(lambda: ann.has_lot(lot))
     trade = (await desk.propose(lot, 1)).id
     path = f"/v1/trades/{trade.hex()}"
-    await bo.sees(trade.hex(), "PROPOSED")
+    await bo.wait_for_trade(trade.hex(), "PROPOSED")
     await bo.post(f"{path}/accept")
     await pair.both_see(trade, TradeState.CONFIRMED)
     await bo.post(f"{path}/handover", code=ann.code(trade))

@@ -13,7 +13,7 @@ from passby.protocol.trade import Trade, TradeState
 
 HOUR_MS = 60 * MINUTE_MS
 ACROSS = cell_text(cell_at(52.35, 4.95))
-ROOM: dict[str, Any] = {
+CARGO_SPACE: dict[str, Any] = {
     "name": "Room in the car",
     "category": "carriage",
     "unit": "MLT",
@@ -36,9 +36,9 @@ class Delivery:
 
     @classmethod
     async def proposed(cls, lane: Street, **room: Any) -> Delivery:
-        found = cls(lane, *await lane.settle("ann", "ben", "cyd"))
+        found = cls(lane, *await lane.start_connected("ann", "ben", "cyd"))
         ann, ben, cyd = found.all
-        found.goods, found.room = await ann.list(), await cyd.list(**(ROOM | room))
+        found.goods, found.room = await ann.list(), await cyd.list(**(CARGO_SPACE | room))
         await eventually(lambda: ben.has_lot(found.goods) and ben.has_lot(found.room))
         await eventually(lambda: ann.has_lot(found.room) and cyd.has_lot(found.goods))
         trade = await ben.participant.trading.trade_service.propose(
@@ -49,7 +49,7 @@ class Delivery:
         )
         found.id = trade.id
         for household in (ann, cyd):
-            await household.sees(trade.id, TradeState.PROPOSED)
+            await household.wait_for_trade(trade.id, TradeState.PROPOSED)
         return found
 
     @classmethod
@@ -57,7 +57,7 @@ class Delivery:
         found = await cls.proposed(lane, **room)
         for household in (found.ann, found.cyd):
             await household.participant.trading.trade_service.accept(found.id)
-        await found.all_see(TradeState.CONFIRMED)
+        await found.wait_for_state(TradeState.CONFIRMED)
         return found
 
     @classmethod
@@ -67,12 +67,12 @@ class Delivery:
         await found.ann.participant.trading.trade_service.handover(
             found.id, found.cyd.code(found.id), None
         )
-        await found.all_see(TradeState.IN_CUSTODY)
+        await found.wait_for_state(TradeState.IN_CUSTODY)
         return found
 
-    async def all_see(self, state: TradeState) -> None:
+    async def wait_for_state(self, state: TradeState) -> None:
         for household in self.all:
-            assert not (await household.sees(self.id, state)).faults
+            assert not (await household.wait_for_trade(self.id, state)).faults
 
     def pass_time(self, ms: int) -> None:
         self.lane.pass_time(ms, *self.all)
@@ -86,7 +86,7 @@ class Delivery:
             node, household.participant.trading.trade_service.trade(self.id), entries=True
         )
 
-    async def stock_is(self, goods: tuple[int, int], room: tuple[int, int]) -> None:
+    async def wait_for_stock(self, goods: tuple[int, int], room: tuple[int, int]) -> None:
         """Wait until every node sees this (remaining, reserved) for the goods and cargo space."""
         for household in self.all:
             reader = household.participant.chains.reader

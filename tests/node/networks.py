@@ -13,33 +13,33 @@ from passby.node.lab.simulate.memory_stream import NetworkFaults
 from passby.node.network.interface import GossipVerdict, Network, PeerId, Stream
 
 
-class Maker(Protocol):
+class NetworkFactory(Protocol):
     def node(self, name: str) -> Network:
         """Create a node that listens on its own port."""
 
-    def again(self, address: str) -> Network:
+    def recreate(self, address: str) -> Network:
         """Recreate a stopped node with the same id and address."""
 
 
-class MemoryMaker:
+class MemoryNetworkFactory:
     def __init__(self) -> None:
         self.world = MemoryWorld(1, NetworkFaults(delay_s=(0.0005, 0.002)))
 
     def node(self, name: str) -> Network:
         return self.world.node(name)
 
-    def again(self, address: str) -> Network:
+    def recreate(self, address: str) -> Network:
         return self.world.node(address.rpartition("/")[2])
 
 
-class Libp2pMaker:
+class Libp2pNetworkFactory:
     def __init__(self) -> None:
         self._seeds: dict[PeerId, bytes] = {}
 
     def node(self, name: str) -> Network:
         return self._make(sha256(name.encode()).digest(), "/ip4/127.0.0.1/tcp/0")
 
-    def again(self, address: str) -> Network:
+    def recreate(self, address: str) -> Network:
         listening, _, peer = address.partition("/p2p/")
         return self._make(self._seeds[peer], listening)
 
@@ -51,19 +51,19 @@ class Libp2pMaker:
         return network
 
 
-class Ear:
+class RecordingValidator:
     """A gossip validator that records its calls and returns a preset verdict."""
 
     def __init__(self, verdict: GossipVerdict = GossipVerdict.ACCEPT) -> None:
         self.verdict = verdict
-        self.heard: list[tuple[str, bytes, PeerId]] = []
+        self.calls: list[tuple[str, bytes, PeerId]] = []
 
     def __call__(self, topic: str, data: bytes, sender: PeerId) -> GossipVerdict:
-        self.heard.append((topic, data, sender))
+        self.calls.append((topic, data, sender))
         return self.verdict
 
     def data(self) -> list[bytes]:
-        return [data for _, data, _ in self.heard]
+        return [data for _, data, _ in self.calls]
 
 
 async def eventually(holds: Callable[[], object]) -> None:

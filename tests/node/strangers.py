@@ -22,7 +22,7 @@ ALWAYS_ON = (Setup.COMMUNITY, Setup.NEIGHBOUR)
 HOUR_MS = HOUR_S * 1000
 
 
-def story(test):
+def simulated_test(test):
     """Decorate `test(world, ann, ben, ...)` to run on a simulated network with virtual time.
 
     The test's optional `setup` argument selects the kind of always-on node, if any.
@@ -46,7 +46,7 @@ def story(test):
 
 
 @asynccontextmanager
-async def visit(household, after_h=1):
+async def online_session(household, after_h=1):
     """Wait `after_h` hours, then run a user's node for the duration of the block.
 
     The node also runs for 30 seconds before and after the block, so that it can sync.
@@ -64,43 +64,43 @@ async def publish(node, count=1, **changes):
     return (await node.append_drafts([draft] * count))[0].entry.id
 
 
-async def listed(seller, **changes):
-    async with visit(seller) as node:
+async def publish_offer(seller, **changes):
+    async with online_session(seller) as node:
         return await publish(node, **changes)
 
 
-async def requested(seller, buyer, pickup_h=None, **changes):
+async def requested_trade(seller, buyer, pickup_h=None, **changes):
     """Have `buyer` request a new offer of `seller`, and return the trade's id."""
-    lot = await listed(seller, **changes)
-    async with visit(buyer) as node:
+    lot = await publish_offer(seller, **changes)
+    async with online_session(buyer) as node:
         until_ms = pickup_h and node.clock() + pickup_h * HOUR_MS
         return (await node.trading.trade_service.propose(lot, None, handover_until_ms=until_ms)).id
 
 
-async def accepted(seller, buyer, pickup_h=None, **changes):
-    trade = await requested(seller, buyer, pickup_h, **changes)
-    async with visit(seller) as node:
+async def accepted_trade(seller, buyer, pickup_h=None, **changes):
+    trade = await requested_trade(seller, buyer, pickup_h, **changes)
+    async with online_session(seller) as node:
         await node.trading.trade_service.accept(trade)
     return trade
 
 
-def write(sender, recipient, about, text="How old is it?"):
+def send_message(sender, recipient, about, text="How old is it?"):
     messenger = sender.node.messenger
     return messenger.send(recipient.key.public, MessageKind.SAY, about, MessageText(text))
 
 
-def states(household, about):
+def message_states(household, about):
     return [stored.state for stored in household.node.messenger.about(about)]
 
 
-def received(household, about):
+def received_texts(household, about):
     messages = household.node.messenger.about(about)
     return [stored.message.body.text for stored in messages if stored.state == "in"]
 
 
-def notices(household):
+def notification_texts(household):
     return [notice.text for notice in household.notices._notices.values()]
 
 
-def findings(node):
+def audit_findings(node):
     return audit(node.chains.reader, node.clock(), signatures=True).findings

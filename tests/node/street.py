@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import trio
-from tests.node.networks import Maker, eventually
+from tests.node.networks import NetworkFactory, eventually
 
 from passby.geo.cells import cell_at
 from passby.ledger.entry_drafts import Draft
@@ -46,7 +46,7 @@ BRAKE_FLUID: dict[str, Any] = {
 }
 
 
-class TurnedClock:
+class OffsetClock:
     """The system clock plus an offset that the test controls."""
 
     def __init__(self) -> None:
@@ -61,12 +61,12 @@ class Household:
 
     participant: Participant
     things: Inventory
-    changing_hands: OwnershipTransfers
+    ownership_transfers: OwnershipTransfers
     makers: MakerContact
     network: Network
     scope: trio.CancelScope
     certificate: Certificate
-    gone: trio.Event
+    stopped: trio.Event
 
     def __init__(self, street: Street, name: str, home: int, network_id: bytes) -> None:
         self.street = street
@@ -85,13 +85,17 @@ class Household:
 
     async def start(self) -> None:
         """Start this node on its existing ledger."""
-        maker = self.street.maker
-        self.network = maker.again(self.address) if self.address else maker.node(self.name)
-        self.scope, self.gone = trio.CancelScope(), trio.Event()
-        await self.street.nursery.start(self._live)
+        network_factory = self.street.network_factory
+        self.network = (
+            network_factory.recreate(self.address)
+            if self.address
+            else network_factory.node(self.name)
+        )
+        self.scope, self.stopped = trio.CancelScope(), trio.Event()
+        await self.street.nursery.start(self._run)
         self.address = self.network.addresses()[0]
 
-    async def _live(self, *, task_status: trio.TaskStatus[None]) -> None:
+    async def _run(self, *, task_status: trio.TaskStatus[None]) -> None:
         self.certificate = Certificate.issue(self.root, self.key.public, machine_clock())
         identity = Identity(
             self.key,
@@ -102,7 +106,7 @@ class Household:
             trip=self.trip,
         )
         async with AsyncExitStack() as stack:
-            stack.callback(self.gone.set)
+            stack.callback(self.stopped.set)
             stack.enter_context(self.scope)
             folder = self.street.folder
             if folder is not None and not self.address:
@@ -132,17 +136,17 @@ class Household:
                 words_path=None if folder is None else folder / f"{self.name}.words.db",
             )
             self.things = Inventory(None, self.participant.chains)
-            self.changing_hands = OwnershipTransfers(self.things, self.participant)
+            self.ownership_transfers = OwnershipTransfers(self.things, self.participant)
             self.makers = MakerContact(self.participant, self.things)
             async with trio.open_nursery() as nursery:
-                nursery.start_soon(self.changing_hands.run)
+                nursery.start_soon(self.ownership_transfers.run)
                 nursery.start_soon(self.makers.run)
                 await self.participant.run(task_status=task_status)
 
     async def stop(self) -> None:
         """Stop this node. Its ledger retains all committed entries."""
         self.scope.cancel()
-        await self.gone.wait()
+        await self.stopped.wait()
 
     async def restart(self, *neighbours: Household) -> None:
         """Restart this node on the same ledger, and connect to `neighbours`."""
@@ -195,7 +199,7 @@ class Household:
         except RefusedError:
             return None
 
-    async def sees(self, trade: bytes, state: TradeState) -> Trade:
+    async def wait_for_trade(self, trade: bytes, state: TradeState) -> Trade:
         """Wait until the trade is in `state` on this node, and return the trade."""
 
         def look() -> bool:
@@ -212,7 +216,7 @@ class Household:
         assert code is not None
         return code
 
-    def look_at_the_clock(self) -> None:
+    def check_deadlines(self) -> None:
         """Make the trade service check its deadlines now."""
         self.participant.trading.trade_service.look()
 
@@ -220,13 +224,15 @@ class Household:
 class Street:
     """A group of in-process test nodes that share a network and a clock."""
 
-    def __init__(self, maker: Maker, folder: Path | None, nursery: trio.Nursery) -> None:
-        self.maker = maker
+    def __init__(
+        self, network_factory: NetworkFactory, folder: Path | None, nursery: trio.Nursery
+    ) -> None:
+        self.network_factory = network_factory
         self.folder = folder
         self.nursery = nursery
-        self.clock = TurnedClock()
+        self.clock = OffsetClock()
 
-    async def settle(self, *names: str, home: int = HOME) -> list[Household]:
+    async def start_connected(self, *names: str, home: int = HOME) -> list[Household]:
         """Start a node for each name, connect them all, and wait until they have synced."""
         found = [await self.open(name, home=home) for name in names]
         for at, household in enumerate(found):
@@ -259,12 +265,14 @@ class Street:
             household.participant.chains.clock_guard.accept()
         self.clock.ahead_ms += ms
         for household in households:
-            household.look_at_the_clock()
+            household.check_deadlines()
 
 
 @asynccontextmanager
-async def street(maker: Maker, folder: Path | None = None) -> AsyncIterator[Street]:
+async def street(
+    network_factory: NetworkFactory, folder: Path | None = None
+) -> AsyncIterator[Street]:
     """Yield an empty test network, whose nodes are stopped when the block ends."""
     async with trio.open_nursery() as nursery:
-        yield Street(maker, folder, nursery)
+        yield Street(network_factory, folder, nursery)
         nursery.cancel_scope.cancel()

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Iterator
 
 import pytest
 import trio
-from tests.node.networks import MemoryMaker
+from tests.node.networks import MemoryNetworkFactory
 from tests.node.street import Street, street
 
 from passby.node import idle_scheduling
@@ -24,7 +24,7 @@ def _one_item_per_slice(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -70,7 +70,7 @@ async def test_long_work_progresses_even_if_the_event_loop_is_never_idle(
 
 
 async def test_short_requests_are_answered_while_the_order_book_is_read(lane: Street) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     node = ann.participant
     lots = LotsApi(node, LotsJson(node), 3_000)
     listed = [

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.geo.book_lots import Side
@@ -85,8 +85,8 @@ def test_an_index_built_with_older_folding_rules_is_rebuilt(tmp_path: Path) -> N
 
 
 async def test_a_person_is_found_without_accents_unless_another_name_matches_exactly() -> None:
-    async with street(MemoryMaker()) as lane:
-        homes = await lane.settle("Søren", "Zoë", "Zoe")
+    async with street(MemoryNetworkFactory()) as lane:
+        homes = await lane.start_connected("Søren", "Zoë", "Zoe")
         names, keys = homes[0].participant.names, [one.author for one in homes]
         await eventually(lambda: all(map(names.of, keys)))
         assert [names.find(typed, keys) for typed in ("SOREN", "zoe\u0308", "zoe")] == keys

@@ -11,7 +11,12 @@ import msgspec
 import pytest
 import trio
 from tests.ledger.authors import Author
-from tests.node.networks import Libp2pMaker, Maker, MemoryMaker, eventually
+from tests.node.networks import (
+    Libp2pNetworkFactory,
+    MemoryNetworkFactory,
+    NetworkFactory,
+    eventually,
+)
 from tests.node.street import AWAY, HOME, MINUTE_MS, Household, Street, street
 
 from passby.geo.book_lots import Side
@@ -40,15 +45,21 @@ SALT = bytes(16)
 
 
 @pytest.fixture(params=["memory", "libp2p"])
-def environment(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Maker, Path | None]:
+def environment(
+    request: pytest.FixtureRequest, tmp_path: Path
+) -> tuple[NetworkFactory, Path | None]:
     """Return a network and a ledger directory: both in memory, or both real."""
-    return (MemoryMaker(), None) if request.param == "memory" else (Libp2pMaker(), tmp_path)
+    return (
+        (MemoryNetworkFactory(), None)
+        if request.param == "memory"
+        else (Libp2pNetworkFactory(), tmp_path)
+    )
 
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
     """Yield an in-memory test network that uses real time and threads."""
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -59,15 +70,15 @@ async def proposed(
     lot = await ann.list(**listed)
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, amount)
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     return lot, trade.id
 
 
 async def confirmed(ann: Household, ben: Household, **listed: Any) -> tuple[bytes, bytes]:
     lot, trade = await proposed(ann, ben, **listed)
     await ann.participant.trading.trade_service.accept(trade)
-    await ann.sees(trade, TradeState.CONFIRMED)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    await ann.wait_for_trade(trade, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     return lot, trade
 
 
@@ -76,7 +87,7 @@ async def confirmed(ann: Household, ben: Household, **listed: Any) -> tuple[byte
 
 @pytest.mark.slow
 async def test_an_offer_reaches_a_neighbours_book_by_gossip_alone(
-    environment: tuple[Maker, Path | None],
+    environment: tuple[NetworkFactory, Path | None],
 ) -> None:
     async with street(*environment) as here:
         ann = await here.open("ann")
@@ -97,16 +108,16 @@ async def test_an_offer_reaches_a_neighbours_book_by_gossip_alone(
 
 
 async def test_an_offer_reaches_a_neighbours_book_by_sync_alone() -> None:
-    maker = MemoryMaker()
+    maker = MemoryNetworkFactory()
     maker.world.air.weather = NetworkFaults(delay_s=(0.0005, 0.002), loss=1)
     async with street(maker) as here:
-        ann, ben = await here.settle("ann", "ben")
+        ann, ben = await here.start_connected("ann", "ben")
         lot = await ann.list()
         await eventually(lambda: ben.has_lot(lot))
 
 
 async def test_an_offer_from_an_unsubscribed_topic_arrives_by_sync(tmp_path: Path) -> None:
-    async with street(Libp2pMaker(), tmp_path) as here:
+    async with street(Libp2pNetworkFactory(), tmp_path) as here:
         ann, ben = await here.open("ann", home=AWAY), await here.open("ben")
         await ben.join(ann)
         lot = await ann.list()
@@ -115,7 +126,7 @@ async def test_an_offer_from_an_unsubscribed_topic_arrives_by_sync(tmp_path: Pat
 
 @pytest.mark.slow
 async def test_a_peer_of_another_network_is_ignored_without_a_penalty(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     stranger = await lane.open("stranger", network_id=b"another" + bytes(25))
     await stranger.join(ann)
     lot = await ann.list()
@@ -130,10 +141,10 @@ async def test_a_peer_of_another_network_is_ignored_without_a_penalty(lane: Stre
 
 @pytest.mark.slow
 async def test_a_trade_settles_and_the_remainder_stays_on_offer(
-    environment: tuple[Maker, Path | None],
+    environment: tuple[NetworkFactory, Path | None],
 ) -> None:
     async with street(*environment) as here:
-        ann, ben = await here.settle("ann", "ben")
+        ann, ben = await here.start_connected("ann", "ben")
         lot, trade = await confirmed(ann, ben)
         assert (
             ann.participant.trading.trade_service.code(
@@ -142,35 +153,35 @@ async def test_a_trade_settles_and_the_remainder_stays_on_offer(
             is None
         )
         await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
-        await ben.sees(trade, TradeState.IN_CUSTODY)
+        await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
         await ben.participant.trading.trade_service.receive(trade, None)
-        await ann.sees(trade, TradeState.DELIVERED)
+        await ann.wait_for_trade(trade, TradeState.DELIVERED)
         await ann.participant.trading.trade_service.paid(trade, None)
-        settled = await ben.sees(trade, TradeState.SETTLED)
+        settled = await ben.wait_for_trade(trade, TradeState.SETTLED)
         assert not settled.faults
         await eventually(lambda: ben.remaining(lot) == ann.remaining(lot) == 473)
 
 
 @pytest.mark.slow
 async def test_a_gift_settles_without_a_payment_step(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     free = {"minor": 0, "per_amount": 1, "currency": "EUR"}
     _, trade = await confirmed(ann, ben, price=free)
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
     await ben.participant.trading.trade_service.receive(trade, None)
-    await ann.sees(trade, TradeState.SETTLED)
-    await ben.sees(trade, TradeState.SETTLED)
+    await ann.wait_for_trade(trade, TradeState.SETTLED)
+    await ben.wait_for_trade(trade, TradeState.SETTLED)
 
 
 @pytest.mark.slow
 async def test_a_partial_handover_returns_the_remainder_to_stock(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot, trade = await confirmed(ann, ben)
     with pytest.raises(RefusedError, match="is 473, not 474"):
         await ann.participant.trading.trade_service.handover(trade, ben.code(trade), 474)
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), 400)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
     await ben.participant.trading.trade_service.receive(trade, None)
     await eventually(lambda: ben.remaining(lot) == 546)
 
@@ -179,37 +190,37 @@ async def test_a_partial_handover_returns_the_remainder_to_stock(lane: Street) -
 async def test_a_short_delivery_opens_a_dispute_that_ends_when_the_seller_confirms_payment(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     _, trade = await confirmed(ann, ben)
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
     with pytest.raises(RefusedError, match="the maximum is 473"):
         await ben.participant.trading.trade_service.receive(trade, 600)
     await ben.participant.trading.trade_service.receive(trade, 100)
-    await ann.sees(trade, TradeState.DISPUTED)
+    await ann.wait_for_trade(trade, TradeState.DISPUTED)
     with pytest.raises(RefusedError, match="more than the agreed price"):
         await ann.participant.trading.trade_service.paid(trade, 9_999_999)
     await ann.participant.trading.trade_service.paid(trade, 50)
-    await ben.sees(trade, TradeState.SETTLED)
+    await ben.wait_for_trade(trade, TradeState.SETTLED)
 
 
 async def test_a_declined_proposal_leaves_the_stock_unchanged_and_cannot_be_accepted_later(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot, trade = await proposed(ann, ben)
     await ann.participant.trading.trade_service.cancel(trade, "Sorry, it leaks.")
-    await ben.sees(trade, TradeState.DECLINED)
+    await ben.wait_for_trade(trade, TradeState.DECLINED)
     with pytest.raises(RefusedError, match="ended: the request was declined"):
         await ann.participant.trading.trade_service.accept(trade)
     assert ann.remaining(lot) == 946
 
 
 async def test_a_buyer_can_cancel_before_the_trade_is_confirmed(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot, trade = await proposed(ann, ben)
     await ben.participant.trading.trade_service.cancel(trade)
-    await ann.sees(trade, TradeState.CANCELLED)
+    await ann.wait_for_trade(trade, TradeState.CANCELLED)
     assert ann.remaining(lot) == 946
 
 
@@ -217,11 +228,11 @@ async def test_a_buyer_can_cancel_before_the_trade_is_confirmed(lane: Street) ->
 async def test_cancelling_a_confirmed_trade_records_who_cancelled_but_no_violation(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     for caller, other in ((ann, ben), (ben, ann)):
         lot, trade = await confirmed(ann, ben)
         await caller.participant.trading.trade_service.cancel(trade)
-        await other.sees(trade, TradeState.CANCELLED)
+        await other.wait_for_trade(trade, TradeState.CANCELLED)
         await eventually(lambda lot=lot: ann.remaining(lot) == 946)
         for household in (ann, ben):
             found = household.participant.trading.trade_service.trade(trade)
@@ -231,10 +242,10 @@ async def test_cancelling_a_confirmed_trade_records_who_cancelled_but_no_violati
 
 @pytest.mark.slow
 async def test_a_trade_cannot_be_cancelled_after_the_handover(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     _, trade = await confirmed(ann, ben)
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
     for household in (ann, ben):
         with pytest.raises(RefusedError, match="already been handed over"):
             await household.participant.trading.trade_service.cancel(trade)
@@ -244,13 +255,13 @@ async def test_a_trade_cannot_be_cancelled_after_the_handover(lane: Street) -> N
 async def test_a_seller_can_release_a_reservation_that_the_buyer_has_not_confirmed(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot, trade = await proposed(ann, ben)
     await ben.stop()
     await ann.participant.trading.trade_service.accept(trade)
     assert ann.remaining(lot) == 473
     await ann.participant.trading.trade_service.cancel(trade)
-    await ann.sees(trade, TradeState.WITHDRAWN)
+    await ann.wait_for_trade(trade, TradeState.WITHDRAWN)
     assert ann.remaining(lot) == 946
 
 
@@ -258,29 +269,29 @@ async def test_an_unconfirmed_reservation_is_released_automatically(
     lane: Street, monkeypatch
 ) -> None:
     monkeypatch.setattr("passby.node.sync._progress._DISCOVERY_S", 0)
-    ann, ben, _ = await lane.settle("ann", "ben", "cem")
+    ann, ben, _ = await lane.start_connected("ann", "ben", "cem")
     lot, trade = await proposed(ann, ben)
     await ben.stop()
     await ann.participant.trading.trade_service.accept(trade)
     lane.pass_time(HANDOVER_WITHIN_S * 1000 + MINUTE_MS, ann)
     await eventually(lambda: ann.remaining(lot) == 946)
-    await ann.sees(trade, TradeState.LAPSED)
+    await ann.wait_for_trade(trade, TradeState.LAPSED)
 
 
 @pytest.mark.slow
 async def test_an_uncollected_reservation_is_released_automatically(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot, trade = await confirmed(ann, ben)
     for household in (ann, ben):
         household.participant.chains.clock_guard.accept()
     lane.pass_time(HANDOVER_WITHIN_S * 1000 + 60 * MINUTE_MS, ann, ben)
     await eventually(lambda: ann.remaining(lot) == 946)
-    await ben.sees(trade, TradeState.NO_SHOW)
+    await ben.wait_for_trade(trade, TradeState.NO_SHOW)
     assert not ben.participant.trading.trade_service.trade(trade).faults
 
 
 async def test_a_reservation_made_after_the_deadline_is_released(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot, trade = await proposed(ann, ben)
     offer = ann.participant.chains.reader.record(lot)
     assert offer is not None
@@ -297,7 +308,7 @@ async def test_a_reservation_made_after_the_deadline_is_released(lane: Street) -
 
 
 async def test_accepting_after_the_response_deadline_is_refused(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot, trade = await proposed(ann, ben)
     lane.pass_time(RESPOND_WITHIN_S * 1000 + MINUTE_MS, ann, ben)
     with pytest.raises(RefusedError, match="ended: there was no reply in time"):
@@ -307,7 +318,7 @@ async def test_accepting_after_the_response_deadline_is_refused(lane: Street) ->
 
 @pytest.mark.slow
 async def test_a_wrong_pickup_code_is_refused_and_changes_nothing(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     _, trade = await confirmed(ann, ben)
     before = ann.participant.chains.heads[ann.author]
     for wrong, words in (
@@ -326,7 +337,7 @@ async def test_a_wrong_pickup_code_is_refused_and_changes_nothing(lane: Street) 
 async def test_a_trade_step_out_of_turn_is_refused_with_the_name_of_the_party_who_must_act(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     _, trade = await proposed(ann, ben)
     listers = "(?i)^ann hasn't accepted or declined the request for “"
     with pytest.raises(RefusedError, match=listers):
@@ -340,7 +351,7 @@ async def test_a_trade_step_out_of_turn_is_refused_with_the_name_of_the_party_wh
         with pytest.raises(RefusedError, match="your turn to accept or decline"):
             await step
     await ann.participant.trading.trade_service.accept(trade)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     with pytest.raises(RefusedError, match=r"(?i)^ann has not handed over “"):
         await ben.participant.trading.trade_service.receive(trade, 473)
 
@@ -349,9 +360,9 @@ async def test_a_refusal_gives_deadlines_in_local_time(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("TZ", "Pacific/Kiritimati")
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     _, trade = await proposed(ann, ben)
-    by_ms = (await ann.sees(trade, TradeState.PROPOSED)).respond_by_ms
+    by_ms = (await ann.wait_for_trade(trade, TradeState.PROPOSED)).respond_by_ms
     with pytest.raises(RefusedError) as refusal:
         await ann.participant.trading.trade_service.paid(trade, None)
     there = show_moment(by_ms, ZoneInfo("Pacific/Kiritimati"))
@@ -376,7 +387,7 @@ async def propose_unchecked(
 async def test_a_proposal_whose_terms_do_not_match_the_listing_cannot_be_accepted(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     for total_minor, salt, words in (
@@ -384,7 +395,7 @@ async def test_a_proposal_whose_terms_do_not_match_the_listing_cannot_be_accepte
         (200, b"x" * 16, "or are invalid"),
     ):
         trade = await propose_unchecked(ben, lot, 473, total_minor, salt=salt)
-        await ann.sees(trade, TradeState.PROPOSED)
+        await ann.wait_for_trade(trade, TradeState.PROPOSED)
         with pytest.raises(RefusedError, match=words):
             await ann.participant.trading.trade_service.accept(trade)
     assert ann.remaining(lot) == 946
@@ -394,7 +405,7 @@ async def test_a_proposal_whose_terms_do_not_match_the_listing_cannot_be_accepte
 async def test_extreme_times_and_amounts_break_neither_trades_nor_the_order_book(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     dear = Offer(
@@ -421,7 +432,7 @@ async def test_extreme_times_and_amounts_break_neither_trades_nor_the_order_book
         payload = encode_payload(Propose(terms, SALT))
         (record,) = await ben.participant.say([Draft(EntryType.PROPOSE, (lot,), facts, payload)])
         trades.append(record.entry.id)
-        await ann.sees(trades[-1], TradeState.PROPOSED)
+        await ann.wait_for_trade(trades[-1], TradeState.PROPOSED)
         assert msgspec.json.encode(
             shown_trade(me, me.trading.trade_service.trade(trades[-1]), entries=True)
         )
@@ -429,8 +440,8 @@ async def test_extreme_times_and_amounts_break_neither_trades_nor_the_order_book
         await me.trading.trade_service.accept(trades[0])
     trade = trades[1]
     await me.trading.trade_service.accept(trade)
-    await ann.sees(trade, TradeState.CONFIRMED)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    await ann.wait_for_trade(trade, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     await me.trading.trade_service.handover(trade, ben.code(trade), None)
     answer = msgspec.json.decode(
         msgspec.json.encode(shown_trade(me, me.trading.trade_service.trade(trade), entries=True))
@@ -443,13 +454,13 @@ async def test_extreme_times_and_amounts_break_neither_trades_nor_the_order_book
 
 
 async def test_more_than_the_remaining_amount_is_refused_on_both_sides(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     with pytest.raises(RefusedError, match="Only 946 ml left, but the request is for 947 ml"):
         await ben.participant.trading.trade_service.propose(lot, 947)
     trade = await propose_unchecked(ben, lot, 947, 401)
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     with pytest.raises(RefusedError, match="Only 946 ml left, but the request is for 947 ml"):
         await ann.participant.trading.trade_service.accept(trade)
     assert ann.remaining(lot) == 946
@@ -457,7 +468,7 @@ async def test_more_than_the_remaining_amount_is_refused_on_both_sides(lane: Str
 
 @pytest.mark.slow
 async def test_only_one_of_two_proposals_for_the_last_piece_is_accepted(lane: Street) -> None:
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     piece = {
         "unit": "H87",
         "amount": 1,
@@ -469,7 +480,7 @@ async def test_only_one_of_two_proposals_for_the_last_piece_is_accepted(lane: St
         await eventually(lambda taker=taker: taker.has_lot(lot))
         trades.append((await taker.participant.trading.trade_service.propose(lot, None)).id)
     for trade in trades:
-        await ann.sees(trade, TradeState.PROPOSED)
+        await ann.wait_for_trade(trade, TradeState.PROPOSED)
     errors: list[RefusedError] = []
 
     async def accept(trade: bytes) -> None:
@@ -492,7 +503,7 @@ async def test_only_one_of_two_proposals_for_the_last_piece_is_accepted(lane: St
 
 
 async def test_proposals_for_own_unknown_or_ended_listings_are_refused(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list(until_ms=lane.clock() + 60 * MINUTE_MS, step=100, minimum=200)
     await eventually(lambda: ben.has_lot(lot))
     propose = ben.participant.trading.trade_service.propose
@@ -518,14 +529,14 @@ async def test_proposals_for_own_unknown_or_ended_listings_are_refused(lane: Str
 
 @pytest.mark.slow
 async def test_a_trade_completes_despite_a_node_restart_before_each_step(tmp_path: Path) -> None:
-    async with street(MemoryMaker(), tmp_path) as here:
-        ann, ben = await here.settle("ann", "ben")
+    async with street(MemoryNetworkFactory(), tmp_path) as here:
+        ann, ben = await here.start_connected("ann", "ben")
         lot = await ann.list()
         await eventually(lambda: ben.has_lot(lot))
         await ben.restart(ann)
         await eventually(lambda: ben.has_lot(lot))
         trade = (await ben.participant.trading.trade_service.propose(lot, 473)).id
-        await ann.sees(trade, TradeState.PROPOSED)
+        await ann.wait_for_trade(trade, TradeState.PROPOSED)
         await ann.restart(ben)
         # Ben stops before confirming. The trade continues whether or not he saw the reservation.
         await ben.stop()
@@ -533,19 +544,19 @@ async def test_a_trade_completes_despite_a_node_restart_before_each_step(tmp_pat
         await ann.restart()
         await ben.start()
         await ben.join(ann)
-        await ann.sees(trade, TradeState.CONFIRMED)
-        await ben.sees(trade, TradeState.CONFIRMED)
+        await ann.wait_for_trade(trade, TradeState.CONFIRMED)
+        await ben.wait_for_trade(trade, TradeState.CONFIRMED)
         await ben.restart(ann)
         await ann.restart(ben)
         await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
         await ben.restart(ann)
-        await ben.sees(trade, TradeState.IN_CUSTODY)
+        await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
         await ben.participant.trading.trade_service.receive(trade, None)
         await ann.restart(ben)
-        await ann.sees(trade, TradeState.DELIVERED)
+        await ann.wait_for_trade(trade, TradeState.DELIVERED)
         await ann.participant.trading.trade_service.paid(trade, None)
         await ben.restart(ann)
-        await ben.sees(trade, TradeState.SETTLED)
+        await ben.wait_for_trade(trade, TradeState.SETTLED)
         await eventually(lambda: ben.remaining(lot) == 473)
 
 
@@ -553,7 +564,7 @@ async def test_a_trade_completes_despite_a_node_restart_before_each_step(tmp_pat
 async def test_another_peer_takes_over_when_the_peer_that_pushes_a_chain_goes_offline(
     lane: Street,
 ) -> None:
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     dan = await lane.open("dan", home=AWAY)
     await dan.join(ben, cyd)
     await dan.vouch(ann)
@@ -574,7 +585,7 @@ async def test_another_peer_takes_over_when_the_peer_that_pushes_a_chain_goes_of
 async def test_a_node_switches_to_getting_a_chain_from_its_author_once_they_are_connected(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     cyd = await lane.open("cyd")
     await cyd.join(ben)
     await cyd.vouch(ann)
@@ -591,11 +602,11 @@ async def test_a_node_switches_to_getting_a_chain_from_its_author_once_they_are_
 
 @pytest.mark.slow
 async def test_a_peer_that_advertises_a_chain_and_withholds_it_only_delays_it() -> None:
-    maker = MemoryMaker()
+    maker = MemoryNetworkFactory()
     # Drop all gossip.
     maker.world.air.weather = NetworkFaults(delay_s=(0.0005, 0.002), loss=1)
     async with street(maker) as lane:
-        ann, _, cyd = await lane.settle("ann", "ben", "cyd")
+        ann, _, cyd = await lane.start_connected("ann", "ben", "cyd")
         await cyd.vouch(ann)
         mallory = await lane.open("mallory")
         scope = mallory.participant.followed_chains.scope()
@@ -616,7 +627,7 @@ async def test_a_peer_that_advertises_a_chain_and_withholds_it_only_delays_it() 
 
 @pytest.mark.slow
 async def test_an_entry_is_not_gossiped_if_all_peers_follow_its_author(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await ben.vouch(ann)
     published: list[str] = []
     network = ann.network
@@ -664,7 +675,7 @@ def forked() -> tuple[Author, Author]:
         offer = Offer(
             name=name, category="things", unit=Unit.PIECE, price=Price(1, 1, "EUR"), cell=HOME
         )
-        branch.say(
+        branch.append_entry(
             EntryType.OFFER,
             encode_payload(offer),
             stock=(2, 0, 0, 5, 5, 0),
@@ -674,7 +685,7 @@ def forked() -> tuple[Author, Author]:
 
 
 async def test_two_nodes_with_different_fork_branches_both_freeze_the_chain_and_hide_its_offers(
-    environment: tuple[Maker, Path | None],
+    environment: tuple[NetworkFactory, Path | None],
 ) -> None:
     async with street(*environment) as here:
         ann, ben = await here.open("ann"), await here.open("ben")
@@ -700,7 +711,7 @@ async def test_a_fork_received_by_gossip_freezes_the_authors_chain(lane: Street)
     one, other = forked()
     await ann.participant.chains.admit(one.records, SignatureCheck.EACH)
     lane.clock.ahead_ms = one.records[1].entry.at_ms - lane.clock()
-    stranger = lane.maker.node("stranger")
+    stranger = lane.network_factory.node("stranger")
     async with stranger.run():
         await stranger.connect(ann.network.addresses()[0])
         from passby.protocol.entry import encode_record

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 import pytest
-from tests.node.cli.neighbours import Neighbour, Pair, joined
+from tests.node.cli.neighbours import Neighbour, Pair, connected_pair
 from tests.polling import until
 
 import passby
@@ -30,7 +30,7 @@ _LAMP: Final[ListingJson] = {
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
-    with joined(tmp_path_factory.mktemp("c"), "Anna", "Bo") as nodes:
+    with connected_pair(tmp_path_factory.mktemp("c"), "Anna", "Bo") as nodes:
         yield nodes
 
 

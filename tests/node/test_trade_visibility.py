@@ -12,8 +12,8 @@ import httpcore
 import msgspec
 import pytest
 from tests.node.older_seller import OLDER
-from tests.node.web.browsers import Browser, words
-from tests.node.web.every_state import listed, lot, neighbours
+from tests.node.web.browsers import Browser, page_text
+from tests.node.web.every_state import listing_body, publish_listings, unconnected_nodes
 from tests.node.web.reviewed import COMPLAINT, badly_reviewed
 from tests.polling import wait_for_chain
 
@@ -33,7 +33,7 @@ PUBLIC = "Everyone will see that you bought this"
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[LocalNode]]:
-    with neighbours(tmp_path_factory.mktemp("v"), "Anna", "Ben", "Dora") as started:
+    with unconnected_nodes(tmp_path_factory.mktemp("v"), "Anna", "Ben", "Dora") as started:
         started[0].stop()
         started[0].start("tests.node.older_seller")
         started[0].wait_until_up()
@@ -44,7 +44,7 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[LocalNode]]
 
 def test_the_preview_and_the_forms_say_who_can_see_the_trade(nodes: list[LocalNode]) -> None:
     seller, buyer, _ = nodes
-    (offer,) = listed(seller, lot("Pears"))
+    (offer,) = publish_listings(seller, listing_body("Pears"))
     buyer.wait_for_offer(offer)
     assert buyer.get(f"/v1/lots/{offer}")["trade_visibility"] == "private"
     with httpcore.ConnectionPool(uds=str(buyer.home.socket_path)) as pool:
@@ -97,7 +97,7 @@ def test_a_third_party_sees_the_sellers_steps_of_a_private_purchase_but_not_the_
     wait_for("the review", lambda: COMPLAINT in browser.read(f"/person/{seller_key}"))
     assert "☆ Apples" not in browser.read(f"/person/{seller_key}")
     for suffix in ("", "/words", "/pickup"):
-        assert "You aren’t part of this trade" in words(browser.get(f"/trade/{trade}{suffix}"))
+        assert "You aren’t part of this trade" in page_text(browser.get(f"/trade/{trade}{suffix}"))
 
     assert run(["neighbour", "show", "Ben", "--home", str(bystander.home.path)]) == 0
     assert "no finished sales or public purchases by Ben" in capsys.readouterr().out
@@ -113,7 +113,7 @@ def test_a_third_party_sees_the_sellers_steps_of_a_private_purchase_but_not_the_
 
 
 def _offered(nodes: list[LocalNode], name: str) -> str:
-    (offer,) = listed(nodes[0], lot(name))
+    (offer,) = publish_listings(nodes[0], listing_body(name))
     nodes[1].wait_for_offer(offer)
     return offer
 
@@ -155,7 +155,7 @@ def test_the_request_form_makes_a_public_purchase_only_after_showing_the_privacy
     stale = _hidden_fields(browser, path, "/ask")
     _turn_public(nodes, offer)
     refused = browser.post(f"{path}/ask", **stale)
-    assert (refused.status, PUBLIC in words(refused)) == (409, True)
+    assert (refused.status, PUBLIC in page_text(refused)) == (409, True)
     assert _requests(buyer, offer) == []
     browser.post(f"{path}/ask", **_hidden_fields(browser, path, "/ask"))
     assert len(_requests(buyer, offer)) == 1
@@ -176,8 +176,8 @@ def test_accepting_a_quote_makes_a_public_purchase_only_after_showing_the_privac
         ],
     )
     browser, path, accept = Browser(buyer), f"/thing/{offer}", f"/price-offers/{quote['id']}/accept"
-    assert PUBLIC in words(browser.post(accept, back=path))
-    assert PUBLIC in words(browser.post(f"{path}/take", quote=quote["id"]))
+    assert PUBLIC in page_text(browser.post(accept, back=path))
+    assert PUBLIC in page_text(browser.post(f"{path}/take", quote=quote["id"]))
     assert _requests(buyer, offer) == []
     browser.post(accept, **_hidden_fields(browser, path, accept))
     assert len(_requests(buyer, offer)) == 1
@@ -214,7 +214,7 @@ def test_buy_asks_again_if_the_purchase_becomes_public_during_the_confirmation_p
 def test_trade_propose_asks_for_confirmation_on_a_terminal_before_a_public_purchase(
     nodes: list[LocalNode], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    (offer,) = listed(nodes[0], lot("Leeks", text=OLDER))
+    (offer,) = publish_listings(nodes[0], listing_body("Leeks", text=OLDER))
     nodes[1].wait_for_offer(offer)
     command = ["trade", "propose", offer, "--home", str(nodes[1].home.path)]
     with monkeypatch.context() as patch:

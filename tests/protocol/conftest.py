@@ -15,13 +15,13 @@ def deal() -> Deal:
 
 
 @pytest.fixture
-def two() -> Deal:
+def two_seller_deal() -> Deal:
     """Return a proposed trade in which Anna and Cleo both sell to Ben."""
     return Deal.between(Party("ben"), [Party("anna"), Party("cleo")])
 
 
 @pytest.fixture
-def carried() -> Deal:
+def delivery_deal() -> Deal:
     """Return a proposed trade in which Carl delivers Anna's goods to Ben."""
     until = [HANDOVER_UNTIL, HANDOVER_UNTIL + HOUR]
     return Deal.between(Party("ben"), [Party("anna"), Party("carl")], [2, TAKER], until)

@@ -9,7 +9,7 @@ from passby.protocol.trade import Trade, TradeState
 from passby.protocol.trade_next_steps import Step, turns
 
 
-def rules(trade: Trade) -> set[str]:
+def violated_rules(trade: Trade) -> set[str]:
     return {fault.rule for fault in trade.faults}
 
 
@@ -17,10 +17,10 @@ def expect(
     deal: Deal, state: TradeState, now_ms: int = T0, faults: frozenset[str] | set[str] = frozenset()
 ) -> Trade:
     trade = deal.fold(now_ms)
-    assert (trade.state, rules(trade)) == (state, set(faults))
+    assert (trade.state, violated_rules(trade)) == (state, set(faults))
     return trade
 
 
-def may(trade: Trade, party: Party, kind: EntryType, now_ms: int = T0) -> list[Step]:
+def allowed_steps(trade: Trade, party: Party, kind: EntryType, now_ms: int = T0) -> list[Step]:
     steps = turns(trade, now_ms)
     return [step for step in steps if step.party == party.public and step.type == kind]

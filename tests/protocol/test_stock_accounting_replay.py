@@ -28,7 +28,7 @@ MOVES = (
 NOTE = 200
 
 
-def book_keeping(history: list[Entry], entry: Entry) -> bool:
+def is_valid_by_replay(history: list[Entry], entry: Entry) -> bool:
     """Return whether `entry` may follow `history`, by summing every entry of its listing.
 
     It keeps no running state, and recounts the lot from its offer each time.
@@ -175,13 +175,13 @@ def test_incremental_stock_validation_agrees_with_a_full_replay_of_any_history(
     chain = Chain()
     for _ in range(length):
         entry = honest(chain, data)
-        assert book_keeping(chain.history, entry)
+        assert is_valid_by_replay(chain.history, entry)
         step = chain.judge(entry)
         assert isinstance(step, StockStep), "no honest chain is accused"
         if data.draw(st.booleans()):
             cheat = altered_entry(chain, entry, data)
             judged = chain.judge(cheat)
-            assert isinstance(judged, StockStep) == book_keeping(chain.history, cheat)
+            assert isinstance(judged, StockStep) == is_valid_by_replay(chain.history, cheat)
             if isinstance(judged, StockBreach):
                 assert judged.accused[-1] == cheat.seq
                 assert len(judged.accused) <= 3

@@ -15,7 +15,7 @@ from tests.protocol.chains import (
     Party,
     digest,
 )
-from tests.protocol.expectations import expect, may
+from tests.protocol.expectations import allowed_steps, expect
 
 from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import OPEN_STATES, TAKER, TIMEOUTS, TradeState, fold
@@ -47,25 +47,25 @@ def test_a_gift_settles_with_a_money_receipt_of_zero(deal: Deal) -> None:
 
 
 def test_a_delivery_through_a_carrier_settles_once_seller_and_carrier_are_paid(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree()
-    expect(carried, TradeState.CONFIRMED)
-    carried.handover(1)
-    trade = expect(carried, TradeState.IN_CUSTODY)
-    assert may(trade, carried.party(2), EntryType.HANDOVER)
-    carried.goods(1)
-    carried.handover(2)
-    expect(carried, TradeState.IN_CUSTODY)
-    carried.goods(2)
-    expect(carried, TradeState.DELIVERED)
-    carried.money(1)
-    expect(carried, TradeState.DELIVERED)
-    carried.money(2)
-    expect(carried, TradeState.SETTLED)
+    delivery_deal.agree()
+    expect(delivery_deal, TradeState.CONFIRMED)
+    delivery_deal.handover(1)
+    trade = expect(delivery_deal, TradeState.IN_CUSTODY)
+    assert allowed_steps(trade, delivery_deal.party(2), EntryType.HANDOVER)
+    delivery_deal.goods(1)
+    delivery_deal.handover(2)
+    expect(delivery_deal, TradeState.IN_CUSTODY)
+    delivery_deal.goods(2)
+    expect(delivery_deal, TradeState.DELIVERED)
+    delivery_deal.money(1)
+    expect(delivery_deal, TradeState.DELIVERED)
+    delivery_deal.money(2)
+    expect(delivery_deal, TradeState.SETTLED)
 
 
-def test_goods_can_pass_through_two_carriers_in_a_row(carried: Deal) -> None:
+def test_goods_can_pass_through_two_carriers_in_a_row(delivery_deal: Deal) -> None:
     deal = Deal.between(Party("b"), [Party("a"), Party("c"), Party("d")], [3, TAKER, 2])
     deal.agree()
     for number in (1, 3, 2):
@@ -105,11 +105,13 @@ def test_a_seller_who_cancels_before_reserving_declines_the_trade(deal: Deal) ->
     expect(deal, TradeState.DECLINED)
 
 
-def test_a_proposal_to_several_sellers_is_declined_if_one_of_them_declines(two: Deal) -> None:
-    two.reserve(1)
-    two.cancel(by=two.party(2))
-    trade = expect(two, TradeState.DECLINED)
-    assert may(trade, two.party(1), EntryType.RELEASE)[0].automatic
+def test_a_proposal_to_several_sellers_is_declined_if_one_of_them_declines(
+    two_seller_deal: Deal,
+) -> None:
+    two_seller_deal.reserve(1)
+    two_seller_deal.cancel(by=two_seller_deal.party(2))
+    trade = expect(two_seller_deal, TradeState.DECLINED)
+    assert allowed_steps(trade, two_seller_deal.party(1), EntryType.RELEASE)[0].automatic
 
 
 def test_a_sellers_cancel_entry_has_no_effect_after_the_seller_has_reserved(deal: Deal) -> None:
@@ -131,11 +133,11 @@ def test_a_proposal_lapses_if_no_seller_reserves_by_the_deadline(deal: Deal) -> 
     expect(deal, TradeState.LAPSED, RESPOND_BY + 1)
 
 
-def test_a_proposal_lapses_if_one_of_two_sellers_does_not_reserve(two: Deal) -> None:
-    two.reserve(1)
-    expect(two, TradeState.PROPOSED, RESPOND_BY)
-    trade = expect(two, TradeState.LAPSED, RESPOND_BY + 1)
-    assert may(trade, two.party(1), EntryType.RELEASE, RESPOND_BY + 1)
+def test_a_proposal_lapses_if_one_of_two_sellers_does_not_reserve(two_seller_deal: Deal) -> None:
+    two_seller_deal.reserve(1)
+    expect(two_seller_deal, TradeState.PROPOSED, RESPOND_BY)
+    trade = expect(two_seller_deal, TradeState.LAPSED, RESPOND_BY + 1)
+    assert allowed_steps(trade, two_seller_deal.party(1), EntryType.RELEASE, RESPOND_BY + 1)
 
 
 def test_a_reservation_that_arrives_late_counts_if_it_is_dated_by_the_deadline(deal: Deal) -> None:
@@ -149,23 +151,29 @@ def test_a_reservation_dated_after_the_response_deadline_is_ignored(deal: Deal) 
     expect(deal, TradeState.LAPSED, RESPOND_BY + 1)
 
 
-def test_a_trade_lapses_if_the_buyer_misses_the_earliest_confirmation_deadline(two: Deal) -> None:
-    two.reserve(1, confirm_by=CONFIRM_BY - MINUTE)
-    two.reserve(2)
-    expect(two, TradeState.RESERVED, CONFIRM_BY - MINUTE)
-    trade = expect(two, TradeState.LAPSED, CONFIRM_BY - MINUTE + 1)
+def test_a_trade_lapses_if_the_buyer_misses_the_earliest_confirmation_deadline(
+    two_seller_deal: Deal,
+) -> None:
+    two_seller_deal.reserve(1, confirm_by=CONFIRM_BY - MINUTE)
+    two_seller_deal.reserve(2)
+    expect(two_seller_deal, TradeState.RESERVED, CONFIRM_BY - MINUTE)
+    trade = expect(two_seller_deal, TradeState.LAPSED, CONFIRM_BY - MINUTE + 1)
     assert trade.commit_by_ms == CONFIRM_BY - MINUTE
 
 
-def test_a_trade_that_the_buyer_confirmed_lapses_if_one_seller_does_not_commit(two: Deal) -> None:
-    two.reserve(1)
-    two.reserve(2)
-    two.confirm()
-    two.commit(1)
-    expect(two, TradeState.RESERVED, CONFIRM_BY)
-    trade = expect(two, TradeState.LAPSED, CONFIRM_BY + 1)
-    assert not may(trade, two.party(1), EntryType.RELEASE, CONFIRM_BY + 1)
-    assert may(trade, two.taker, EntryType.CANCEL, CONFIRM_BY + 1)[0].automatic
+def test_a_trade_that_the_buyer_confirmed_lapses_if_one_seller_does_not_commit(
+    two_seller_deal: Deal,
+) -> None:
+    two_seller_deal.reserve(1)
+    two_seller_deal.reserve(2)
+    two_seller_deal.confirm()
+    two_seller_deal.commit(1)
+    expect(two_seller_deal, TradeState.RESERVED, CONFIRM_BY)
+    trade = expect(two_seller_deal, TradeState.LAPSED, CONFIRM_BY + 1)
+    assert not allowed_steps(trade, two_seller_deal.party(1), EntryType.RELEASE, CONFIRM_BY + 1)
+    assert allowed_steps(trade, two_seller_deal.taker, EntryType.CANCEL, CONFIRM_BY + 1)[
+        0
+    ].automatic
 
 
 def test_a_seller_may_withdraw_without_a_fault_before_committing(deal: Deal) -> None:
@@ -174,15 +182,17 @@ def test_a_seller_may_withdraw_without_a_fault_before_committing(deal: Deal) -> 
     expect(deal, TradeState.WITHDRAWN)
 
 
-def test_a_trade_stays_withdrawn_when_other_sellers_release_afterwards(two: Deal) -> None:
-    two.reserve(1)
-    two.reserve(2)
-    two.confirm()
-    two.commit(1)
-    first = two.release(2)
-    expect(two, TradeState.WITHDRAWN)
-    two.release(1, first.id)
-    expect(two, TradeState.WITHDRAWN)
+def test_a_trade_stays_withdrawn_when_other_sellers_release_afterwards(
+    two_seller_deal: Deal,
+) -> None:
+    two_seller_deal.reserve(1)
+    two_seller_deal.reserve(2)
+    two_seller_deal.confirm()
+    two_seller_deal.commit(1)
+    first = two_seller_deal.release(2)
+    expect(two_seller_deal, TradeState.WITHDRAWN)
+    two_seller_deal.release(1, first.id)
+    expect(two_seller_deal, TradeState.WITHDRAWN)
 
 
 def test_a_lapsed_trade_stays_lapsed_when_the_seller_releases_the_reservation(deal: Deal) -> None:
@@ -200,7 +210,7 @@ def test_a_buyer_may_cancel_a_reserved_but_unconfirmed_trade(deal: Deal) -> None
     deal.reserve(1)
     deal.cancel()
     trade = expect(deal, TradeState.CANCELLED)
-    assert may(trade, deal.party(1), EntryType.RELEASE)[0].automatic
+    assert allowed_steps(trade, deal.party(1), EntryType.RELEASE)[0].automatic
 
 
 def test_a_missed_handover_deadline_makes_the_trade_a_no_show_without_a_fault(
@@ -217,11 +227,11 @@ def test_fully_returned_goods_can_be_put_back_in_stock(deal: Deal) -> None:
     deal.agree().handover(1)
     back = deal.give_back(1)
     trade = expect(deal, TradeState.RETURNED)
-    assert may(trade, deal.party(1), EntryType.ADJUST)
+    assert allowed_steps(trade, deal.party(1), EntryType.ADJUST)
     adjust = deal.adjust(1, 473, back.id)
     trade = expect(deal, TradeState.RETURNED)
     assert trade.legs[0].put_back == adjust
-    assert not may(trade, deal.party(1), EntryType.ADJUST)
+    assert not allowed_steps(trade, deal.party(1), EntryType.ADJUST)
 
 
 def test_every_open_trade_state_except_delivered_has_a_timeout() -> None:
@@ -240,22 +250,24 @@ def test_a_trade_lapses_if_the_sellers_commit_is_dated_after_the_commit_deadline
     expect(deal, TradeState.LAPSED, CONFIRM_BY + 1)
 
 
-def test_a_confirmation_that_omits_one_sellers_reservation_is_ignored(two: Deal) -> None:
-    two.reserve(1)
-    reserve = two.reserve(2)
-    del two.reserves[2]
-    two.confirm()
-    two.reserves[2] = reserve
-    assert two.fold(T0).confirm is None
+def test_a_confirmation_that_omits_one_sellers_reservation_is_ignored(
+    two_seller_deal: Deal,
+) -> None:
+    two_seller_deal.reserve(1)
+    reserve = two_seller_deal.reserve(2)
+    del two_seller_deal.reserves[2]
+    two_seller_deal.confirm()
+    two_seller_deal.reserves[2] = reserve
+    assert two_seller_deal.fold(T0).confirm is None
 
 
 def test_a_confirmation_that_does_not_use_the_earliest_reservation_deadline_is_ignored(
-    two: Deal,
+    two_seller_deal: Deal,
 ) -> None:
-    two.reserve(1, confirm_by=CONFIRM_BY - MINUTE)
-    two.reserve(2)
-    two.confirm(commit_by=CONFIRM_BY)
-    assert two.fold(T0).confirm is None
+    two_seller_deal.reserve(1, confirm_by=CONFIRM_BY - MINUTE)
+    two_seller_deal.reserve(2)
+    two_seller_deal.confirm(commit_by=CONFIRM_BY)
+    assert two_seller_deal.fold(T0).confirm is None
 
 
 def test_a_confirmation_dated_after_the_commit_deadline_is_ignored(deal: Deal) -> None:
@@ -265,27 +277,33 @@ def test_a_confirmation_dated_after_the_commit_deadline_is_ignored(deal: Deal) -
 
 
 def test_a_confirmation_without_a_handover_secret_hash_for_every_seller_is_ignored(
-    two: Deal,
+    two_seller_deal: Deal,
 ) -> None:
-    two.reserve(1)
-    two.reserve(2)
-    refs = (two.propose.id, two.reserves[1].id, two.reserves[2].id)
-    two.add(two.taker.write(EntryType.CONFIRM, refs, facts=(CONFIRM_BY, digest("one"))))
-    assert two.fold(T0).confirm is None
+    two_seller_deal.reserve(1)
+    two_seller_deal.reserve(2)
+    refs = (
+        two_seller_deal.propose.id,
+        two_seller_deal.reserves[1].id,
+        two_seller_deal.reserves[2].id,
+    )
+    two_seller_deal.add(
+        two_seller_deal.taker.write(EntryType.CONFIRM, refs, facts=(CONFIRM_BY, digest("one")))
+    )
+    assert two_seller_deal.fold(T0).confirm is None
 
 
 def test_a_reservation_of_the_wrong_amount_is_ignored_but_can_be_released(deal: Deal) -> None:
     deal.reserve(1, amount=472)
     trade = expect(deal, TradeState.PROPOSED)
-    assert not may(trade, deal.party(1), EntryType.RESERVE)
-    assert may(trade, deal.party(1), EntryType.RELEASE)
+    assert not allowed_steps(trade, deal.party(1), EntryType.RESERVE)
+    assert allowed_steps(trade, deal.party(1), EntryType.RELEASE)
 
 
 def test_a_carriers_reservation_without_a_secret_hash_for_returned_goods_is_ignored(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.reserve(2, hashes=(digest("only the giver"),))
-    assert carried.fold(T0).legs[1].reserve is None
+    delivery_deal.reserve(2, hashes=(digest("only the giver"),))
+    assert delivery_deal.fold(T0).legs[1].reserve is None
 
 
 def test_trade_steps_signed_by_a_non_party_are_ignored(deal: Deal) -> None:
@@ -410,12 +428,14 @@ def test_a_seller_may_release_committed_stock_by_citing_the_buyers_cancellation(
     assert trade.faults[0].accused == deal.taker.public
 
 
-def test_a_seller_may_release_committed_stock_by_citing_another_sellers_release(two: Deal) -> None:
-    two.agree()
-    first = two.release(1)
-    two.release(2, first.id)
-    trade = expect(two, TradeState.CANCELLED, faults={"released after commit"})
-    assert [fault.accused for fault in trade.faults] == [two.party(1).public]
+def test_a_seller_may_release_committed_stock_by_citing_another_sellers_release(
+    two_seller_deal: Deal,
+) -> None:
+    two_seller_deal.agree()
+    first = two_seller_deal.release(1)
+    two_seller_deal.release(2, first.id)
+    trade = expect(two_seller_deal, TradeState.CANCELLED, faults={"released after commit"})
+    assert [fault.accused for fault in trade.faults] == [two_seller_deal.party(1).public]
 
 
 def test_a_seller_may_not_release_committed_stock_by_citing_a_sybils_release(deal: Deal) -> None:
@@ -468,11 +488,11 @@ def test_a_buyer_who_reveals_a_withheld_earlier_confirmation_cannot_frame_the_se
     expect(deal, TradeState.CONFIRMED)
     deal.add(hidden)
     trade = expect(deal, TradeState.RESERVED, faults={"confirmed twice"})
-    assert not may(trade, deal.party(1), EntryType.COMMIT)
+    assert not allowed_steps(trade, deal.party(1), EntryType.COMMIT)
     trade = deal.fold(CONFIRM_BY + 1)
-    assert not may(trade, deal.party(1), EntryType.RELEASE, CONFIRM_BY + 1)
+    assert not allowed_steps(trade, deal.party(1), EntryType.RELEASE, CONFIRM_BY + 1)
     trade = deal.fold(HANDOVER_UNTIL + 1)
-    assert may(trade, deal.party(1), EntryType.RELEASE, HANDOVER_UNTIL + 1)
+    assert allowed_steps(trade, deal.party(1), EntryType.RELEASE, HANDOVER_UNTIL + 1)
 
 
 # --- the taker's cancel -----------------------------------------------------------------
@@ -489,25 +509,29 @@ def test_a_buyer_who_confirms_and_then_cancels_before_the_commit_deadline_is_at_
 
 
 def test_a_buyer_may_cancel_after_the_commit_deadline_if_a_seller_has_not_committed(
-    two: Deal,
+    two_seller_deal: Deal,
 ) -> None:
-    two.reserve(1)
-    two.reserve(2)
-    two.confirm()
-    commit = two.commit(1)
-    two.cancel(commit.id, at_ms=CONFIRM_BY + 1)
-    expect(two, TradeState.CANCELLED, CONFIRM_BY + 1)
-    two.commit(2, at_ms=CONFIRM_BY)
-    expect(two, TradeState.CANCELLED, CONFIRM_BY + 1)
+    two_seller_deal.reserve(1)
+    two_seller_deal.reserve(2)
+    two_seller_deal.confirm()
+    commit = two_seller_deal.commit(1)
+    two_seller_deal.cancel(commit.id, at_ms=CONFIRM_BY + 1)
+    expect(two_seller_deal, TradeState.CANCELLED, CONFIRM_BY + 1)
+    two_seller_deal.commit(2, at_ms=CONFIRM_BY)
+    expect(two_seller_deal, TradeState.CANCELLED, CONFIRM_BY + 1)
 
 
-def test_a_buyer_whose_cancellation_cites_every_sellers_commit_is_at_fault(two: Deal) -> None:
-    two.agree()
-    commits = (two.commits[1].id, two.commits[2].id)
-    cancel = two.cancel(*commits, at_ms=CONFIRM_BY + 1)
-    trade = expect(two, TradeState.CANCELLED, CONFIRM_BY + 1, {"cancelled after confirming"})
-    assert two.confirmed is not None
-    assert trade.faults[0].evidence == (two.confirmed.id, cancel.id, *commits)
+def test_a_buyer_whose_cancellation_cites_every_sellers_commit_is_at_fault(
+    two_seller_deal: Deal,
+) -> None:
+    two_seller_deal.agree()
+    commits = (two_seller_deal.commits[1].id, two_seller_deal.commits[2].id)
+    cancel = two_seller_deal.cancel(*commits, at_ms=CONFIRM_BY + 1)
+    trade = expect(
+        two_seller_deal, TradeState.CANCELLED, CONFIRM_BY + 1, {"cancelled after confirming"}
+    )
+    assert two_seller_deal.confirmed is not None
+    assert trade.faults[0].evidence == (two_seller_deal.confirmed.id, cancel.id, *commits)
 
 
 def test_a_buyer_may_cancel_if_the_seller_committed_after_the_deadline(deal: Deal) -> None:
@@ -518,14 +542,16 @@ def test_a_buyer_may_cancel_if_the_seller_committed_after_the_deadline(deal: Dea
     expect(deal, TradeState.CANCELLED, CONFIRM_BY + 2)
 
 
-def test_a_buyer_may_cancel_at_once_if_a_seller_has_released_its_reservation(two: Deal) -> None:
-    two.reserve(1)
-    two.reserve(2)
-    two.confirm()
-    two.commit(1)
-    release = two.release(2)
-    two.cancel(release.id)
-    expect(two, TradeState.CANCELLED)
+def test_a_buyer_may_cancel_at_once_if_a_seller_has_released_its_reservation(
+    two_seller_deal: Deal,
+) -> None:
+    two_seller_deal.reserve(1)
+    two_seller_deal.reserve(2)
+    two_seller_deal.confirm()
+    two_seller_deal.commit(1)
+    release = two_seller_deal.release(2)
+    two_seller_deal.cancel(release.id)
+    expect(two_seller_deal, TradeState.CANCELLED)
 
 
 def test_a_buyer_whose_cancellation_cites_a_strangers_release_is_at_fault(deal: Deal) -> None:
@@ -543,7 +569,9 @@ def test_confirming_after_cancelling_is_void_and_a_fault(deal: Deal) -> None:
     assert trade.confirm is None
 
 
-def test_a_valid_cancellation_ends_the_trade_even_if_every_seller_has_committed(two: Deal) -> None:
-    two.agree()
-    two.cancel(two.commits[1].id, at_ms=CONFIRM_BY + 1)
-    expect(two, TradeState.CANCELLED)
+def test_a_valid_cancellation_ends_the_trade_even_if_every_seller_has_committed(
+    two_seller_deal: Deal,
+) -> None:
+    two_seller_deal.agree()
+    two_seller_deal.cancel(two_seller_deal.commits[1].id, at_ms=CONFIRM_BY + 1)
+    expect(two_seller_deal, TradeState.CANCELLED)

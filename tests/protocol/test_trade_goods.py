@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.protocol.chains import CONFIRM_BY, DAY, HANDOVER_UNTIL, HOUR, T0, Deal, Party
-from tests.protocol.expectations import expect, may
+from tests.protocol.expectations import allowed_steps, expect
 
 from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import TAKER, TradeState, fold
@@ -29,17 +29,19 @@ def test_a_handover_needs_the_receivers_secret(deal: Deal) -> None:
     expect(deal, TradeState.CONFIRMED)
 
 
-def test_a_handover_that_uses_the_secret_meant_for_another_seller_is_ignored(two: Deal) -> None:
-    two.agree()
-    two.handover(1, secret=two.secrets[2, TAKER])
-    expect(two, TradeState.CONFIRMED)
+def test_a_handover_that_uses_the_secret_meant_for_another_seller_is_ignored(
+    two_seller_deal: Deal,
+) -> None:
+    two_seller_deal.agree()
+    two_seller_deal.handover(1, secret=two_seller_deal.secrets[2, TAKER])
+    expect(two_seller_deal, TradeState.CONFIRMED)
 
 
 def test_a_handover_that_uses_the_secret_meant_for_returning_the_goods_is_ignored(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree().handover(2, secret=carried.secrets[2, 1])
-    expect(carried, TradeState.CONFIRMED)
+    delivery_deal.agree().handover(2, secret=delivery_deal.secrets[2, 1])
+    expect(delivery_deal, TradeState.CONFIRMED)
 
 
 def test_a_stranger_cannot_hand_over_with_an_overheard_secret(deal: Deal) -> None:
@@ -66,135 +68,141 @@ def test_a_buyer_cannot_undo_a_handover_by_revealing_an_earlier_confirmation(dea
 
 
 def test_a_seller_cannot_void_the_carriers_delivery_by_withholding_its_handover_entry(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree()
-    carried.goods(1, about=carried.commits[1])
-    carried.handover(2)
-    assert carried.fold(T0).legs[1].handover
-    carried.handover(1)
-    trade = carried.fold(T0)
+    delivery_deal.agree()
+    delivery_deal.goods(1, about=delivery_deal.commits[1])
+    delivery_deal.handover(2)
+    assert delivery_deal.fold(T0).legs[1].handover
+    delivery_deal.handover(1)
+    trade = delivery_deal.fold(T0)
     assert trade.legs[0].handover
     assert trade.legs[1].handover
 
 
 def test_a_carriers_own_goods_receipt_lets_it_deliver_without_the_sellers_handover_entry(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree()
-    trade = carried.fold(T0)
-    assert not may(trade, carried.party(2), EntryType.HANDOVER)
-    carried.goods(1, about=carried.commits[1])
-    trade = carried.fold(T0)
-    assert may(trade, carried.party(2), EntryType.HANDOVER)
+    delivery_deal.agree()
+    trade = delivery_deal.fold(T0)
+    assert not allowed_steps(trade, delivery_deal.party(2), EntryType.HANDOVER)
+    delivery_deal.goods(1, about=delivery_deal.commits[1])
+    trade = delivery_deal.fold(T0)
+    assert allowed_steps(trade, delivery_deal.party(2), EntryType.HANDOVER)
 
 
 def test_a_carrier_that_releases_its_reservation_while_holding_the_goods_is_at_fault(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree()
-    handover = carried.handover(1)
-    release = carried.release(2, at_ms=carried.until[1] + DISPUTE - 1)
+    delivery_deal.agree()
+    handover = delivery_deal.handover(1)
+    release = delivery_deal.release(2, at_ms=delivery_deal.until[1] + DISPUTE - 1)
     rule = "released with goods in custody"
-    trade = expect(carried, TradeState.DISPUTED, carried.until[1] + DISPUTE, {rule})
-    assert trade.faults[0].evidence == (handover.id, carried.reserves[2].id, release.id)
+    trade = expect(delivery_deal, TradeState.DISPUTED, delivery_deal.until[1] + DISPUTE, {rule})
+    assert trade.faults[0].evidence == (handover.id, delivery_deal.reserves[2].id, release.id)
 
 
 def test_a_carrier_that_releases_while_holding_the_goods_is_at_fault_despite_a_cancellation(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree().handover(1)
-    cancel = carried.cancel(at_ms=CONFIRM_BY + 1)
-    carried.release(2, cancel.id, at_ms=carried.until[1] + 1)
-    expect(carried, TradeState.DISPUTED, faults={"released with goods in custody"})
+    delivery_deal.agree().handover(1)
+    cancel = delivery_deal.cancel(at_ms=CONFIRM_BY + 1)
+    delivery_deal.release(2, cancel.id, at_ms=delivery_deal.until[1] + 1)
+    expect(delivery_deal, TradeState.DISPUTED, faults={"released with goods in custody"})
 
 
 def test_a_carrier_may_release_three_days_after_its_deadline_but_the_trade_is_then_disputed(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree().handover(1)
-    at_ms = carried.until[1] + DISPUTE
-    trade = carried.fold(at_ms - 1)
-    assert not may(trade, carried.party(2), EntryType.RELEASE, at_ms - 1)
-    trade = carried.fold(at_ms)
-    assert may(trade, carried.party(2), EntryType.RELEASE, at_ms)
-    carried.release(2, at_ms=at_ms)
-    expect(carried, TradeState.DISPUTED, at_ms + 1)
+    delivery_deal.agree().handover(1)
+    at_ms = delivery_deal.until[1] + DISPUTE
+    trade = delivery_deal.fold(at_ms - 1)
+    assert not allowed_steps(trade, delivery_deal.party(2), EntryType.RELEASE, at_ms - 1)
+    trade = delivery_deal.fold(at_ms)
+    assert allowed_steps(trade, delivery_deal.party(2), EntryType.RELEASE, at_ms)
+    delivery_deal.release(2, at_ms=at_ms)
+    expect(delivery_deal, TradeState.DISPUTED, at_ms + 1)
 
 
 def test_a_carrier_may_release_its_reservation_by_citing_the_return_of_the_goods(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree().handover(1)
-    back = carried.give_back(1)
-    trade = expect(carried, TradeState.RETURNED)
+    delivery_deal.agree().handover(1)
+    back = delivery_deal.give_back(1)
+    trade = expect(delivery_deal, TradeState.RETURNED)
     assert release_causes(trade, trade.legs[1]) == (back.id,)
-    carried.release(2, back.id)
-    expect(carried, TradeState.RETURNED)
+    delivery_deal.release(2, back.id)
+    expect(delivery_deal, TradeState.RETURNED)
 
 
 def test_a_carrier_that_releases_early_without_citing_the_return_of_the_goods_is_at_fault(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree().handover(1)
-    carried.give_back(1)
-    carried.release(2, at_ms=carried.until[1] + 1)
-    expect(carried, TradeState.RETURNED, faults={"released with goods in custody"})
+    delivery_deal.agree().handover(1)
+    delivery_deal.give_back(1)
+    delivery_deal.release(2, at_ms=delivery_deal.until[1] + 1)
+    expect(delivery_deal, TradeState.RETURNED, faults={"released with goods in custody"})
 
 
 def test_returning_goods_requires_the_secret_of_the_party_that_handed_them_over(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree().handover(1)
-    carried.give_back(1, secret=carried.secrets[1, 2])
-    expect(carried, TradeState.IN_CUSTODY)
+    delivery_deal.agree().handover(1)
+    delivery_deal.give_back(1, secret=delivery_deal.secrets[1, 2])
+    expect(delivery_deal, TradeState.IN_CUSTODY)
 
 
-def test_only_the_receiver_can_return_goods(carried: Deal) -> None:
-    carried.agree().handover(1)
-    carried.give_back(1, by=carried.taker)
-    expect(carried, TradeState.IN_CUSTODY)
+def test_only_the_receiver_can_return_goods(delivery_deal: Deal) -> None:
+    delivery_deal.agree().handover(1)
+    delivery_deal.give_back(1, by=delivery_deal.taker)
+    expect(delivery_deal, TradeState.IN_CUSTODY)
 
 
 def test_a_return_of_goods_counts_even_after_the_carrier_released_its_reservation(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree().handover(1)
-    at_ms = carried.until[1] + DISPUTE
-    carried.release(2, at_ms=at_ms)
-    carried.give_back(1, at_ms=at_ms + 1)
-    expect(carried, TradeState.RETURNED, at_ms + 2)
+    delivery_deal.agree().handover(1)
+    at_ms = delivery_deal.until[1] + DISPUTE
+    delivery_deal.release(2, at_ms=at_ms)
+    delivery_deal.give_back(1, at_ms=at_ms + 1)
+    expect(delivery_deal, TradeState.RETURNED, at_ms + 2)
 
 
 def test_a_seller_cannot_frame_a_carrier_that_returned_the_goods_by_revealing_a_second_handover(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree().handover(1)
-    back = carried.give_back(1)
-    carried.release(2, back.id)
-    carried.handover(1)
-    expect(carried, TradeState.RETURNED)
+    delivery_deal.agree().handover(1)
+    back = delivery_deal.give_back(1)
+    delivery_deal.release(2, back.id)
+    delivery_deal.handover(1)
+    expect(delivery_deal, TradeState.RETURNED)
 
 
 def test_a_return_through_a_carrier_is_complete_only_once_the_goods_reach_the_seller(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree().handover(1)
-    carried.handover(2)
-    carried.give_back(2)
-    trade = expect(carried, TradeState.IN_CUSTODY)
-    assert [step.number for step in may(trade, carried.party(2), EntryType.HANDOVER)] == [1]
-    carried.give_back(1)
-    expect(carried, TradeState.RETURNED)
+    delivery_deal.agree().handover(1)
+    delivery_deal.handover(2)
+    delivery_deal.give_back(2)
+    trade = expect(delivery_deal, TradeState.IN_CUSTODY)
+    assert [
+        step.number for step in allowed_steps(trade, delivery_deal.party(2), EntryType.HANDOVER)
+    ] == [1]
+    delivery_deal.give_back(1)
+    expect(delivery_deal, TradeState.RETURNED)
 
 
-def test_one_sellers_no_show_does_not_stop_the_rest_of_a_trade_from_settling(two: Deal) -> None:
-    two.agree().handover(1)
-    two.goods(1)
-    two.money(1)
-    expect(two, TradeState.IN_CUSTODY, HANDOVER_UNTIL)
-    trade = expect(two, TradeState.SETTLED, HANDOVER_UNTIL + 1)
-    assert may(trade, two.party(2), EntryType.RELEASE, HANDOVER_UNTIL + 1)[0].automatic
+def test_one_sellers_no_show_does_not_stop_the_rest_of_a_trade_from_settling(
+    two_seller_deal: Deal,
+) -> None:
+    two_seller_deal.agree().handover(1)
+    two_seller_deal.goods(1)
+    two_seller_deal.money(1)
+    expect(two_seller_deal, TradeState.IN_CUSTODY, HANDOVER_UNTIL)
+    trade = expect(two_seller_deal, TradeState.SETTLED, HANDOVER_UNTIL + 1)
+    assert allowed_steps(trade, two_seller_deal.party(2), EntryType.RELEASE, HANDOVER_UNTIL + 1)[
+        0
+    ].automatic
 
 
 # --- receipts and disputes --------------------------------------------------------------
@@ -273,7 +281,7 @@ def test_a_receipt_without_a_handover_does_not_stop_the_seller_from_releasing_st
     deal.agree()
     deal.goods(1, about=deal.commits[1])
     trade = deal.fold(HANDOVER_UNTIL + 1)
-    assert may(trade, deal.party(1), EntryType.RELEASE, HANDOVER_UNTIL + 1)
+    assert allowed_steps(trade, deal.party(1), EntryType.RELEASE, HANDOVER_UNTIL + 1)
 
 
 def test_a_handover_secret_is_not_valid_for_another_listing_of_the_same_seller() -> None:
@@ -283,13 +291,13 @@ def test_a_handover_secret_is_not_valid_for_another_listing_of_the_same_seller()
     expect(deal, TradeState.CONFIRMED)
 
 
-def test_a_return_that_does_not_cite_the_original_handover_is_ignored(carried: Deal) -> None:
-    carried.agree()
-    handover = carried.handover(1)
-    carried.handovers[1] = carried.commits[1]
-    carried.give_back(1)
-    assert carried.fold(T0).legs[0].handover == handover
-    expect(carried, TradeState.IN_CUSTODY)
+def test_a_return_that_does_not_cite_the_original_handover_is_ignored(delivery_deal: Deal) -> None:
+    delivery_deal.agree()
+    handover = delivery_deal.handover(1)
+    delivery_deal.handovers[1] = delivery_deal.commits[1]
+    delivery_deal.give_back(1)
+    assert delivery_deal.fold(T0).legs[0].handover == handover
+    expect(delivery_deal, TradeState.IN_CUSTODY)
 
 
 def test_resolving_an_older_complaint_does_not_end_a_newer_one(deal: Deal) -> None:
@@ -303,37 +311,39 @@ def test_resolving_an_older_complaint_does_not_end_a_newer_one(deal: Deal) -> No
     expect(deal, TradeState.SETTLED)
 
 
-def test_a_trade_settles_without_payment_to_a_seller_whose_goods_were_returned(two: Deal) -> None:
-    two.agree()
+def test_a_trade_settles_without_payment_to_a_seller_whose_goods_were_returned(
+    two_seller_deal: Deal,
+) -> None:
+    two_seller_deal.agree()
     for number in (1, 2):
-        two.handover(number)
-    two.give_back(1)
-    two.goods(2)
-    two.money(2)
-    expect(two, TradeState.SETTLED)
+        two_seller_deal.handover(number)
+    two_seller_deal.give_back(1)
+    two_seller_deal.goods(2)
+    two_seller_deal.money(2)
+    expect(two_seller_deal, TradeState.SETTLED)
 
 
 def test_a_trade_is_not_yet_disputed_when_the_carrier_holds_the_goods_a_day_too_long(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree().handover(1)
-    carried.goods(1)
-    expect(carried, TradeState.IN_CUSTODY, carried.until[1] + DAY)
+    delivery_deal.agree().handover(1)
+    delivery_deal.goods(1)
+    expect(delivery_deal, TradeState.IN_CUSTODY, delivery_deal.until[1] + DAY)
 
 
 def test_a_trade_is_disputed_while_the_carrier_holds_the_goods_over_three_days_too_long(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree().handover(1)
-    late_ms = carried.until[1] + 3 * DAY
-    expect(carried, TradeState.IN_CUSTODY, late_ms)
-    expect(carried, TradeState.DISPUTED, late_ms + 1)
+    delivery_deal.agree().handover(1)
+    late_ms = delivery_deal.until[1] + 3 * DAY
+    expect(delivery_deal, TradeState.IN_CUSTODY, late_ms)
+    expect(delivery_deal, TradeState.DISPUTED, late_ms + 1)
     # The carrier can still end the dispute by returning or delivering the goods.
-    back = carried.copy()
+    back = delivery_deal.copy()
     back.give_back(1, at_ms=late_ms + 1)
     expect(back, TradeState.RETURNED, late_ms + 1)
-    carried.handover(2, at_ms=late_ms + 1)
-    expect(carried, TradeState.IN_CUSTODY, late_ms + 1)
+    delivery_deal.handover(2, at_ms=late_ms + 1)
+    expect(delivery_deal, TradeState.IN_CUSTODY, late_ms + 1)
 
 
 # --- receipts on behalf of a lost device --------------------------------------------------

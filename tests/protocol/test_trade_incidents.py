@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.protocol.chains import DAY, HANDOVER_UNTIL, HOUR, Deal
-from tests.protocol.expectations import rules
+from tests.protocol.expectations import violated_rules
 
 from passby.protocol.trade import TradeState
 from passby.protocol.trade_incidents import Mark, MarkKind, marks
@@ -17,7 +17,7 @@ def incidents_at(
 ) -> list[Mark]:
     """Return a trade's incidents at `now_ms`, and assert that it has no faults."""
     trade = deal.fold(now_ms)
-    assert rules(trade) == set()
+    assert violated_rules(trade) == set()
     lent = {} if lent_s is None else {1: lent_s}
     return [mark for mark in marks(trade, lent, later_ms) if mark.is_so(now_ms)]
 
@@ -56,11 +56,11 @@ def test_an_agreed_loan_extension_moves_the_due_time_and_can_clear_a_late_return
     assert incidents_at(deal, FAR, WEEK_S)[0].back_ms == due_ms + DAY
 
 
-def test_a_late_loan_through_a_carrier_is_attributed_to_the_borrower(carried: Deal) -> None:
-    carried.agree().handover(1)
-    carried.handover(2)
-    (late,) = incidents_at(carried, FAR, WEEK_S)
-    assert late.parties == (carried.taker.public,)
+def test_a_late_loan_through_a_carrier_is_attributed_to_the_borrower(delivery_deal: Deal) -> None:
+    delivery_deal.agree().handover(1)
+    delivery_deal.handover(2)
+    (late,) = incidents_at(delivery_deal, FAR, WEEK_S)
+    assert late.parties == (delivery_deal.taker.public,)
 
 
 def test_a_no_show_is_attributed_to_both_parties_until_they_meet(deal: Deal) -> None:

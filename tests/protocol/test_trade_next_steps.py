@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC
 
 from tests.protocol.chains import T0, Deal, Party
-from tests.protocol.expectations import expect, may
+from tests.protocol.expectations import allowed_steps, expect
 
 from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import TradeState
@@ -40,44 +40,46 @@ def test_a_step_in_an_ended_trade_is_refused_with_a_message_about_how_it_ended(d
 
 
 def test_a_cancellation_cites_a_sellers_release_if_there_is_one_and_otherwise_the_commits(
-    two: Deal,
+    two_seller_deal: Deal,
 ) -> None:
-    two.reserve(1)
-    two.reserve(2)
-    two.confirm()
-    commit = two.commit(2)
-    assert cancel_names(two.fold(T0)) == (commit.id,)
-    release = two.release(1)
-    assert cancel_names(two.fold(T0)) == (release.id,)
+    two_seller_deal.reserve(1)
+    two_seller_deal.reserve(2)
+    two_seller_deal.confirm()
+    commit = two_seller_deal.commit(2)
+    assert cancel_names(two_seller_deal.fold(T0)) == (commit.id,)
+    release = two_seller_deal.release(1)
+    assert cancel_names(two_seller_deal.fold(T0)) == (release.id,)
 
 
 def test_a_seller_may_not_hand_over_to_a_carrier_that_has_released_its_reservation(
-    carried: Deal,
+    delivery_deal: Deal,
 ) -> None:
-    carried.agree()
-    assert may(carried.fold(T0), carried.party(1), EntryType.HANDOVER)
-    carried.release(2, at_ms=carried.until[1] + 1)
-    carried.goods(2, about=carried.commits[2])
-    assert not may(carried.fold(T0), carried.party(1), EntryType.HANDOVER)
+    delivery_deal.agree()
+    assert allowed_steps(delivery_deal.fold(T0), delivery_deal.party(1), EntryType.HANDOVER)
+    delivery_deal.release(2, at_ms=delivery_deal.until[1] + 1)
+    delivery_deal.goods(2, about=delivery_deal.commits[2])
+    assert not allowed_steps(delivery_deal.fold(T0), delivery_deal.party(1), EntryType.HANDOVER)
 
 
-def test_a_carrier_may_not_deliver_goods_that_it_has_returned_to_the_seller(carried: Deal) -> None:
-    carried.agree().handover(1)
-    assert may(carried.fold(T0), carried.party(2), EntryType.HANDOVER)
-    carried.give_back(1)
-    assert not may(carried.fold(T0), carried.party(2), EntryType.HANDOVER)
+def test_a_carrier_may_not_deliver_goods_that_it_has_returned_to_the_seller(
+    delivery_deal: Deal,
+) -> None:
+    delivery_deal.agree().handover(1)
+    assert allowed_steps(delivery_deal.fold(T0), delivery_deal.party(2), EntryType.HANDOVER)
+    delivery_deal.give_back(1)
+    assert not allowed_steps(delivery_deal.fold(T0), delivery_deal.party(2), EntryType.HANDOVER)
 
 
 def test_a_buyer_may_not_confirm_again_after_a_withheld_reservation_voids_the_confirmation(
-    two: Deal,
+    two_seller_deal: Deal,
 ) -> None:
-    two.reserve(1)
-    hidden = two.reserve(2)
-    two.entries.remove(hidden)
-    two.reserves[2] = two.reserve(2)
-    two.confirm()
-    assert two.fold(T0).confirm
-    two.add(hidden)
-    trade = expect(two, TradeState.RESERVED, faults={"reserved twice"})
+    two_seller_deal.reserve(1)
+    hidden = two_seller_deal.reserve(2)
+    two_seller_deal.entries.remove(hidden)
+    two_seller_deal.reserves[2] = two_seller_deal.reserve(2)
+    two_seller_deal.confirm()
+    assert two_seller_deal.fold(T0).confirm
+    two_seller_deal.add(hidden)
+    trade = expect(two_seller_deal, TradeState.RESERVED, faults={"reserved twice"})
     assert trade.confirm is None
-    assert not may(trade, two.taker, EntryType.CONFIRM)
+    assert not allowed_steps(trade, two_seller_deal.taker, EntryType.CONFIRM)

@@ -109,7 +109,7 @@ def _peak_memory_mib(node: Node) -> float:
 def _run(net: Lab, folder: Path, server: Kubo, head_start_s: int, watch_s: int) -> dict[str, Any]:
     homes = [new_home(net.house(), folder / name, name, server) for name in ("Anna", "Bo")]
     for node in homes:
-        node.says("config", "set", "metrics", _METRICS)
+        node.run_json("config", "set", "metrics", _METRICS)
     anna, bo = homes
     anna.up()
     time.sleep(head_start_s)
@@ -128,7 +128,7 @@ def _run(net: Lab, folder: Path, server: Kubo, head_start_s: int, watch_s: int) 
         "peak_mib": max(map(_peak_memory_mib, homes)),
     }
     for node in homes:
-        node.says("down")
+        node.run_json("down")
     return result
 
 

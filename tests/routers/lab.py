@@ -29,7 +29,7 @@ INTERNET = "80.0.0.1"
 INTERNET_V6 = "2a0e:0:0:ffff::1"
 APART = ("unshare", "--net")
 """The command prefix that runs a program in a new network namespace."""
-AWAIT_S = 60
+TIMEOUT_S = 60
 """A generous timeout for a busy machine. No test here measures time."""
 
 FILTER = """
@@ -176,20 +176,20 @@ class Node:
     def __init__(self, inside: Namespace, path: Path, name: str, *settings: str) -> None:
         self.inside = inside
         self.path = path
-        self.says("init", "--at", "52.375,4.884", "--name", name, "--yes", *settings)
+        self.run_json("init", "--at", "52.375,4.884", "--name", name, "--yes", *settings)
 
     def run(self, *words: str) -> subprocess.CompletedProcess[str]:
         """Run passby in the node's namespace with the given arguments."""
         return run_passby(*words, "--home", str(self.path), net=self.inside.net)
 
-    def says(self, *words: str) -> Any:
+    def run_json(self, *words: str) -> Any:
         """Run a command that must succeed, and return its JSON output."""
         done = self.run(*words, "--json")
         assert done.returncode == 0, (words, done.stdout, done.stderr, self.log())
         lines = [json.loads(line) for line in done.stdout.splitlines()]
         return lines[0] if len(lines) == 1 else lines
 
-    def shows(self, *words: str) -> str:
+    def run_text(self, *words: str) -> str:
         """Run a command that must succeed, and return its human-readable output."""
         done = self.run(*words)
         assert done.returncode == 0, (words, done.stdout, done.stderr, self.log())
@@ -197,7 +197,7 @@ class Node:
 
     def up(self) -> Any:
         """Start the node. It runs until `down` or the end of the lab."""
-        return self.says("up", "--detach")
+        return self.run_json("up", "--detach")
 
     def log(self) -> str:
         """Return the node's log."""
@@ -320,7 +320,7 @@ class Lab:
 
 
 @cache
-def what_is_missing() -> str:
+def missing_requirement() -> str:
     """Return why the lab cannot run on this machine, or "" if it can."""
     wanted = ("unshare", "nsenter", "ip", "ss", "nft", "miniupnpd")
     missing = [name for name in wanted if shutil.which(name) is None]
@@ -340,7 +340,7 @@ def lab(folder: Path) -> Iterator[Lab]:
     Args:
         folder: the directory for the files and logs of the routers' daemons.
     """
-    if os.geteuid() != 0 or what_is_missing():
-        pytest.skip(what_is_missing() or "only root can make routers")
+    if os.geteuid() != 0 or missing_requirement():
+        pytest.skip(missing_requirement() or "only root can make routers")
     with ExitStack() as stack:
         yield Lab(stack, folder)

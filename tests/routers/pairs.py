@@ -36,13 +36,13 @@ def agree(asker: Node, owner: Node, since_s: float) -> dict[str, float]:
     def note(step: str) -> None:
         when[step] = round(time.monotonic() - since_s, 2)
 
-    offers = until(lambda: asker.says("book")["lots"])
+    offers = until(lambda: asker.run_json("book")["lots"])
     note("seen_s")
-    trade = asker.says("propose", offers[0]["id"])["id"]
+    trade = asker.run_json("propose", offers[0]["id"])["id"]
     note("asked_s")
     until(lambda: owner.run("accept", trade, "--json").returncode == 0)
     note("accepted_s")
-    until(lambda: asker.says("trade", "show", trade)["state"] == "CONFIRMED")
+    until(lambda: asker.run_json("trade", "show", trade)["state"] == "CONFIRMED")
     note("agreed_s")
     return when
 
@@ -53,8 +53,8 @@ def move_in(net: Lab, folder: Path, rita: Node, *, random_ports: bool) -> tuple[
     anna, bo = here.node(folder / "anna", "Anna"), there.node(folder / "bo", "Bo")
     anna.up()
     bo.up()
-    anna.says("give", "ladder")
-    anna.says("join", rita.says("invite", "--no-qr")["link"])
+    anna.run_json("give", "ladder")
+    anna.run_json("join", rita.run_json("invite", "--no-qr")["link"])
     return anna, bo
 
 
@@ -62,7 +62,7 @@ def measure(anna: Node, bo: Node) -> dict[str, Any]:
     """Return a pair's time for each step, and how the two end up connected."""
     link = invite_by_relay(anna)["link"]
     began_s = time.monotonic()
-    bo.says("join", link)
+    bo.run_json("join", link)
     joined_s = time.monotonic() - began_s
     when = agree(bo, anna, began_s)
     until(lambda: "connected directly with" in anna.log() or "through a relay" in anna.log())

@@ -61,27 +61,27 @@ def import_backlog(node: Node, count: int) -> None:
     stock = node.path.parent / "stock.csv"
     rows = (f"chair number {number},3,3EUR" for number in range(count))
     stock.write_text("\n".join(["name,amount,price", *rows]))
-    node.says("config", "set", "public_discovery", "false")
+    node.run_json("config", "set", "public_discovery", "false")
     node.up()
-    node.says("import", str(stock), "--yes")
-    node.says("down")
-    node.says("config", "set", "public_discovery", "true")
+    node.run_json("import", str(stock), "--yes")
+    node.run_json("down")
+    node.run_json("config", "set", "public_discovery", "true")
 
 
 def find_listing(node: Node, name: str) -> str:
     """Wait until `node` shows a listing with this name, and return its id."""
-    return until(lambda: node.says("book", name)["lots"], _PATIENCE_S)[0]["id"]
+    return until(lambda: node.run_json("book", name)["lots"], _PATIENCE_S)[0]["id"]
 
 
 def complete_trade(buyer: Node, seller: Node, listing: str) -> None:
     """Complete a trade for a free listing by CLI, and wait until both nodes show it settled."""
-    trade = buyer.says("propose", listing)["id"]
+    trade = buyer.run_json("propose", listing)["id"]
 
     def when_possible(node: Node, *words: str) -> None:
         until(lambda: node.run(*words, "--json").returncode == 0, _PATIENCE_S)
 
     def shown(node: Node) -> Any:
-        return node.says("trade", "show", trade)
+        return node.run_json("trade", "show", trade)
 
     when_possible(seller, "accept", trade)
     code = until(lambda: shown(buyer)["code"], _PATIENCE_S)
@@ -92,25 +92,25 @@ def complete_trade(buyer: Node, seller: Node, listing: str) -> None:
 
 def is_direct(node: Node, name: str) -> bool:
     """Return whether `node` has a connection without a relay to the neighbour with this name."""
-    peers = [peer for peer in node.says("peers")["peers"] if peer["name"] == name]
+    peers = [peer for peer in node.run_json("peers")["peers"] if peer["name"] == name]
     return any("/p2p-circuit" not in address for peer in peers for address in peer["addresses"])
 
 
 def chain_length(node: Node, author: str) -> int:
     """Return the sequence number up to which `node` stores the chain of `author`."""
-    heads = map(json.loads, node.shows("ledger", "heads", "--json").splitlines())
+    heads = map(json.loads, node.run_text("ledger", "heads", "--json").splitlines())
     return next((head["seq"] for head in heads if head["author"] == author), 0)
 
 
 def fetch_backlog(reader: Node, author: Node, listing: str, count: int) -> None:
     """Follow the author of `listing`, and wait until `reader` stores all of their offers."""
-    reader.says("follow", listing)
+    reader.run_json("follow", listing)
 
     def offers() -> int:
-        lines = reader.shows("ledger", "export").splitlines()
+        lines = reader.run_text("ledger", "export").splitlines()
         return sum("chair number" in line for line in lines)
 
-    own = author.says("id")["author"]
+    own = author.run_json("id")["author"]
     until(lambda: chain_length(reader, own) > count and offers() >= count, _PATIENCE_S)
 
 
@@ -128,7 +128,7 @@ def _run(folder: Path, *, symmetric: bool, backlog: int) -> dict[str, Any]:
 
         for node, gift in ((anna, "ladder"), (bo, "kettle")):
             node.up()
-            node.says("give", gift)
+            node.run_json("give", gift)
         ladder = find_listing(bo, "ladder")
         find_listing(anna, "kettle")
         note("seen_s")

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.web.own_certificate import write_certificate
+from tests.node.web.self_signed_certificate import write_certificate
 from tests.polling import until
 from tests.routers.kubo import Kubo
 from tests.routers.lab import House, Lab, Namespace, Node, lab
@@ -55,7 +55,7 @@ def strict_house(net: Lab) -> House:
 
 
 def peers_by_name(node: Node) -> dict[str, Any]:
-    return {peer["name"]: peer for peer in node.says("peers")["peers"]}
+    return {peer["name"]: peer for peer in node.run_json("peers")["peers"]}
 
 
 def test_two_newcomers_behind_nat_trade_although_one_can_only_reach_port_443(
@@ -68,62 +68,62 @@ def test_two_newcomers_behind_nat_trade_although_one_can_only_reach_port_443(
         machine, ip = net.host()
         start_nginx(machine, tmp_path)
         hub = Node(machine, tmp_path / "hub", "Elm Street", *LISTEN)
-        hub.says("config", "set", "trusted_proxies", "127.0.0.1")
+        hub.run_json("config", "set", "trusted_proxies", "127.0.0.1")
         hub.up()
         # The lab has no DNS, so the address names the certificate's host explicitly.
-        opened = hub.says("street", "open", ip, f"/ip4/{ip}/tcp/443/tls/sni/{HOST_NAME}/ws")
+        opened = hub.run_json("street", "open", ip, f"/ip4/{ip}/tcp/443/tls/sni/{HOST_NAME}/ws")
         assert [problem["kind"] for problem in opened["problems"]] == ["no_host_name"]
         link = opened["link"]
 
         anna = net.house(random_ports=True).node(tmp_path / "anna", "Anna", "--bootstrap", link)
         office = strict_house(net)
         bo = office.node(tmp_path / "bo", "Bo")
-        anna.says("config", "set", "place", "7 Elm Street")
+        anna.run_json("config", "set", "place", "7 Elm Street")
         anna.up()
         bo.up()
-        joined = bo.shows("join", link)
+        joined = bo.run_text("join", link)
         assert "You joined the community Elm Street." in joined
         assert "you haven't vouched for anyone" in joined
         assert "You joined the community Elm Street." in page(bo, "/")
         seen = until(lambda: peers_by_name(hub).get("Bo"))
         assert seen["addresses"] == [f"/ip4/{office.address}/tcp/0/ws"]
 
-        anna.says("give", "ladder")
-        bo.says("give", "kettle")
+        anna.run_json("give", "ladder")
+        bo.run_json("give", "kettle")
         for node in (anna, bo):
-            until(lambda node=node: len(node.says("book")["lots"]) == 2)
-        bo.says("buy", "ladder", "--yes")
-        until(lambda: anna.says("trade", "list")["trades"])
-        anna.says("accept")
+            until(lambda node=node: len(node.run_json("book")["lots"]) == 2)
+        bo.run_json("buy", "ladder", "--yes")
+        until(lambda: anna.run_json("trade", "list")["trades"])
+        anna.run_json("accept")
         # The pickup address arrives over a relayed connection or is forwarded by the community
         # node.
-        until(lambda: "7 Elm Street" in bo.shows("trade", "show"))
-        hub_id, bo_id = (node.says("id")["peer_id"] for node in (hub, bo))
+        until(lambda: "7 Elm Street" in bo.run_text("trade", "show"))
+        hub_id, bo_id = (node.run_json("id")["peer_id"] for node in (hub, bo))
         made_by_websocket = f"/ip4/{ip}/tcp/4411/p2p/{hub_id}/p2p-circuit/p2p/{bo_id}"
         until(lambda: anna.run("join", made_by_websocket).returncode == 0)
         assert until(lambda: peers_by_name(bo).get("Anna"))["relayed"]
-        code = re.search(r"your pickup code +(.+)", bo.shows("trade", "show"))
+        code = re.search(r"your pickup code +(.+)", bo.run_text("trade", "show"))
         assert code
-        anna.says("handover", "bo", *code[1].split())
-        until(lambda: "handed over" in bo.shows("trade", "list", "--all"))
+        anna.run_json("handover", "bo", *code[1].split())
+        until(lambda: "handed over" in bo.run_text("trade", "list", "--all"))
 
         # After both restart, the link is the same, and messages still arrive.
-        bo.says("down")
-        hub.says("down")
+        bo.run_json("down")
+        hub.run_json("down")
         hub.up()
         bo.up()
-        assert hub.says("street", "link")["link"] == link
-        bo.says("say", "anna", "thanks for the ladder")
-        until(lambda: "thanks for the ladder" in anna.shows("messages", "bo"))
+        assert hub.run_json("street", "link")["link"] == link
+        bo.run_json("say", "anna", "thanks for the ladder")
+        until(lambda: "thanks for the ladder" in anna.run_text("messages", "bo"))
         for node in (hub, anna, bo):
-            assert node.says("vouch", "--list")["given"] == []
+            assert node.run_json("vouch", "--list")["given"] == []
 
 
 def test_a_node_behind_nat_has_no_link_until_it_is_given_a_public_address(tmp_path: Path) -> None:
     with lab(tmp_path) as net:
         house = net.house()
         hub = house.node(tmp_path / "hub", "Elm Street")
-        hub.says("config", "set", "ports", "leave")
+        hub.run_json("config", "set", "ports", "leave")
         hub.up()
         refused = hub.run("street", "link")
         assert (refused.returncode != 0, refused.stdout) == (True, "")
@@ -131,12 +131,12 @@ def test_a_node_behind_nat_has_no_link_until_it_is_given_a_public_address(tmp_pa
         assert "community open HOST" in refused.stderr
         assert "There is no link yet" in page(hub, "/street/poster")
 
-        local = hub.says("street", "open", "192.168.1.2")
+        local = hub.run_json("street", "open", "192.168.1.2")
         assert [problem["kind"] for problem in local["problems"]] == ["local_address"]
         poster = page(hub, "/street/poster")
         assert local["link"] in poster
         assert "only works inside your own network" in poster
-        no_proxy = hub.says("street", "open", "https://192.168.1.2")
+        no_proxy = hub.run_json("street", "open", "https://192.168.1.2")
         kinds = [problem["kind"] for problem in no_proxy["problems"]]
         assert kinds == ["local_address", "no_listener", "no_trusted_proxy", "unreachable"]
 
@@ -148,7 +148,7 @@ def test_kubo_and_passby_dial_each_other_by_websocket(tmp_path: Path) -> None:
         machine, ip = net.host()
         node = Node(machine, tmp_path / "node", "Anna", "--listen", "/ip4/0.0.0.0/tcp/4412/ws")
         node.up()
-        peer_id = node.says("id")["peer_id"]
+        peer_id = node.run_json("id")["peer_id"]
 
         # The error can name an IPFS server only if the node has identified kubo over the WebSocket.
         refused = node.run("join", f"/ip4/{kubo.ip}/tcp/4002/ws/p2p/{kubo.peer_id}")

@@ -15,7 +15,7 @@ _ADDRESS = "Mill Lane 4"
 
 
 def _peer_count(node: Node) -> int:
-    return len(node.says("peers")["peers"])
+    return len(node.run_json("peers")["peers"])
 
 
 def test_messages_are_forwarded_to_a_seller_who_has_turned_discovery_off(tmp_path: Path) -> None:
@@ -23,30 +23,30 @@ def test_messages_are_forwarded_to_a_seller_who_has_turned_discovery_off(tmp_pat
         pair = set_up(net, tmp_path)
         seller, shared = pair.anna, pair.bo
         buyer = new_home(net.house(), tmp_path / "nina", "Nina", pair.servers[0])
-        seller.says("config", "set", "place", _ADDRESS)
+        seller.run_json("config", "set", "place", _ADDRESS)
         seller.up()
         shared.up()
         until(lambda: any("/p2p-circuit" not in address for address in _addresses(seller)), 180)
-        seller.says("config", "set", "public_discovery", "false")
-        seller.says("give", "kettle")
+        seller.run_json("config", "set", "public_discovery", "false")
+        seller.run_json("give", "kettle")
         buyer.up()
-        trade = buyer.says("propose", find_listing(buyer, "kettle"))["id"]
+        trade = buyer.run_json("propose", find_listing(buyer, "kettle"))["id"]
         until(lambda: seller.run("accept", trade, "--json").returncode == 0)
 
         def received(node: Node) -> set[str]:
-            talk = node.says("trade", "show", trade)["talk"]
+            talk = node.run_json("trade", "show", trade)["talk"]
             return {message["text"] for message in talk if message["state"] == "in"}
 
-        buyer.says("say", trade, "Is six all right?")
-        seller.says("say", trade, "Ring twice")
+        buyer.run_json("say", trade, "Is six all right?")
+        seller.run_json("say", trade, "Ring twice")
         until(lambda: received(buyer) == {_ADDRESS, "Ring twice"})
         until(lambda: received(seller) == {"Is six all right?"})
         assert [_peer_count(node) for node in (seller, shared, buyer)] == [1, 2, 1]
 
-        seller.says("down")
-        buyer.says("say", trade, "I am at the door")
-        until(lambda: "Stored for Anna" in buyer.shows("messages", "kettle"))
+        seller.run_json("down")
+        buyer.run_json("say", trade, "I am at the door")
+        until(lambda: "Stored for Anna" in buyer.run_text("messages", "kettle"))
 
 
 def _addresses(node: Node) -> list[str]:
-    return [address for peer in node.says("peers")["peers"] for address in peer["addresses"]]
+    return [address for peer in node.run_json("peers")["peers"] for address in peer["addresses"]]

@@ -11,8 +11,8 @@ from urllib.parse import urlsplit
 
 import msgspec
 import pytest
-from tests.node.features.guest_hosting.guest_browser import come_back, move_in
-from tests.node.web.asking import ask
+from tests.node.features.guest_hosting.guest_browser import move_in, recover_account
+from tests.node.web.http_client import http_request
 from tests.node.web.pages.test_chat_photos import camera_photo
 from tests.polling import until
 from tests.routers.lab import Node, lab
@@ -44,7 +44,7 @@ class Host(Node):
         self.origin, self.guests = f"http://127.0.0.1:{port}", Guests(self.path)
         # Invites lead to a web page only on a node with an HTTPS address.
         link = ("--link", "https://ash.example") if name == "Ash" else ()
-        self.says("community", "host", "on", "--port", str(port), *link)
+        self.run_json("community", "host", "on", "--port", str(port), *link)
         self.up()
         self.api = NodeTransport(Home(self.path))
         self.link = self.api.post("/v1/street/link", {"addresses": [ip]})["link"]
@@ -60,7 +60,7 @@ class Host(Node):
 
     def fill(self):
         """Take all places with invitations."""
-        for number in range(self.says("community", "host", "status")["guests_max"]):
+        for number in range(self.run_json("community", "host", "status")["guests_max"]):
             invitation = InvitedGuest(str(number), "", "", 2**50)
             (self.guests.path / ".invited" / f"{number}.json").write_bytes(
                 msgspec.json.encode(invitation)
@@ -100,15 +100,15 @@ def test_a_guest_whose_host_is_lost_finishes_her_trade_on_another_node_and_loses
         names = enumerate(("Elm", "Oak", "Ash"), 4490)
         elm, oak, ash = (Host(net, tmp_path, name, port) for port, name in names)
         for other in (oak, ash):
-            assert "Not confirmed" in elm.shows("community", "add-node", other.link)
-            assert "Elm: Connected" in other.shows("community", "add-node", elm.link)
+            assert "Not confirmed" in elm.run_text("community", "add-node", other.link)
+            assert "Elm: Connected" in other.run_text("community", "add-node", elm.link)
         until(lambda: oak.states() == {"Elm": "online", "Ash": "online"})
 
         # Bo joins by a link from before the community had three nodes. Ina is a guest on node Elm.
         laptop = net.house().node(tmp_path / "bo", "Bo", "--bootstrap", elm.link)
         laptop.up()
         bo = NodeTransport(Home(laptop.path))
-        link = elm.says("community", "host", "add", "Ina", "--anyway")["link"]
+        link = elm.run_json("community", "host", "add", "Ina", "--anyway")["link"]
         phone, home = elm.browse(move_in, link, "Ina"), elm.guests.home("Ina")
         until(lambda: elm.browse(phone.get, "/").status == 200)
         ina, old_device = NodeTransport(home), home.ledger_key().public.hex()
@@ -128,14 +128,14 @@ def test_a_guest_whose_host_is_lost_finishes_her_trade_on_another_node_and_loses
         until(lambda: elm.browse(phone.get, f"/trade/{trade}").status == 200)
         elm.browse(phone.post, f"/trade/{trade}/yes", place="The blue door")
         until(lambda: confirmed(bo, old_device))
-        laptop.says("say", "ina", "Thanks")
+        laptop.run_json("say", "ina", "Thanks")
 
         def is_backed_up():
             copies = record_of(elm.guests, "Ina").copies.values()
             return len(copies) == 2 and min(copies) > changed_ms
 
         until(is_backed_up, 180)
-        assert elm.says("community", "host", "list")["second_copy"]
+        assert elm.run_json("community", "host", "list")["second_copy"]
         until(lambda: list(ash.path.glob(f"pictures/held-large/{photo[:64]}*")))
         for saved_page in ("/kept", "/offline/trades"):
             assert f"{oak.origin}/recover" in elm.browse(phone.get, saved_page).page
@@ -146,25 +146,25 @@ def test_a_guest_whose_host_is_lost_finishes_her_trade_on_another_node_and_loses
         backups.rename(backups.with_name("lost-backups"))
         backups.touch()  # blocks further backups on the guest's host
         written_ms = time.time() * 1000
-        laptop.says("say", "ina", "Is it heavy")
+        laptop.run_json("say", "ina", "Is it heavy")
         until(lambda: chat(bo)["Is it heavy"] == "sent")
         elm.guests.leave("Ina")
         elm.guests.wake()
         until(lambda: home.daemon_pid() is None)
-        laptop.says("say", "ina", "I will bring a cart")
+        laptop.run_json("say", "ina", "I will bring a cart")
         until(lambda: chat(bo)["I will bring a cart"] == "held")
         elm.destroy()
-        laptop.says("down")  # so that the sender cannot resend anything
+        laptop.run_json("down")  # so that the sender cannot resend anything
 
         sealed = read_kept(Home(oak.path).backups_path, bytes.fromhex(old_device))[1]
         assert Backup.open(sealed, root_from_words(phone.words)).made_at_ms < written_ms
 
         # The guest's first attempt to recover her account is interrupted.
-        link = oak.origin + oak.browse(ask, oak.origin, "/recover").goes_to
-        oak.browse(come_back, link, phone.words, is_interrupted=True)
+        link = oak.origin + oak.browse(http_request, oak.origin, "/recover").location
+        oak.browse(recover_account, link, phone.words, is_interrupted=True)
         until(lambda: can_sign_in(oak, "Ina"))
-        link = oak.origin + oak.browse(ask, oak.origin, "/recover").goes_to
-        phone, home = oak.browse(come_back, link, phone.words), oak.guests.home("Ina")
+        link = oak.origin + oak.browse(http_request, oak.origin, "/recover").location
+        phone, home = oak.browse(recover_account, link, phone.words), oak.guests.home("Ina")
         ina = NodeTransport(home)
         until(lambda: {"Thanks", "Is it heavy", "I will bring a cart"} <= chat(ina).keys())
         assert "Haarlem" in str(ina.get("/v1/routes"))
@@ -173,19 +173,19 @@ def test_a_guest_whose_host_is_lost_finishes_her_trade_on_another_node_and_loses
 
         laptop.up()
         trade = until(lambda: confirmed(bo, home.ledger_key().public.hex()), 120)
-        code = re.search(r"your pickup code +(.+)", laptop.shows("trade", "show", trade))[1]
+        code = re.search(r"your pickup code +(.+)", laptop.run_text("trade", "show", trade))[1]
         until(lambda: confirmed(ina, home.ledger_key().public.hex()))
         assert oak.browse(phone.post, f"/trade/{trade}/hand-over", code=code).status == 303
         until(lambda: laptop.run("receive", trade).returncode == 0)
         until(lambda: ina.get(f"/v1/trades/{trade}")["state"] == "SETTLED")
 
-        assert "Elm" not in oak.shows("community", "remove-node", "Elm")
+        assert "Elm" not in oak.run_text("community", "remove-node", "Elm")
         until(lambda: ash.states() == {"Oak": "online"})
 
         # When one node (Ash) is full, its invites lead to the other (Oak).
         ash.fill()
         invitation = urlsplit(ash.api.get("/v1/invitation")["page"]).path
-        page = ash.browse(ask, ash.origin, invitation, {}).page
+        page = ash.browse(http_request, ash.origin, invitation, {}).page
         (link,) = re.findall(rf'href="({oak.origin}/begin/[^"]+)"', page)
         phone = oak.browse(move_in, link, "Eva")
         until(lambda: oak.browse(phone.get, "/").status == 200)

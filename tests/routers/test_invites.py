@@ -26,7 +26,7 @@ def neighbour_with_an_open_port(net: Lab, path: Path) -> Node:
 
 def peer_addresses(node: Node, name: str) -> list[str]:
     """Return the addresses from which the named neighbour is connected."""
-    peers = node.says("peers")["peers"]
+    peers = node.run_json("peers")["peers"]
     return next((peer["addresses"] for peer in peers if peer["name"] == name), [])
 
 
@@ -34,7 +34,7 @@ def invite_by_relay(node: Node) -> Any:
     """Wait until the node's invite link includes a relay address, and return it."""
 
     def look() -> Any:
-        made = node.says("invite", "--no-qr")
+        made = node.run_json("invite", "--no-qr")
         return made if any("/p2p-circuit/" in one for one in made["addresses"]) else None
 
     return until(look)
@@ -49,13 +49,13 @@ def test_two_nodes_behind_nat_join_through_a_relay_and_then_connect_directly(
         anna, bo = here.node(tmp_path / "anna", "Anna"), there.node(tmp_path / "bo", "Bo")
         anna.up()
         bo.up()
-        anna.says("join", rita.says("invite", "--no-qr")["link"])
+        anna.run_json("join", rita.run_json("invite", "--no-qr")["link"])
         made = invite_by_relay(anna)
-        assert bo.says("join", made["link"])["vouched"]
+        assert bo.run_json("join", made["link"])["vouched"]
         until(lambda: any(f"/ip4/{here.address}/" in end for end in peer_addresses(bo, "Anna")))
         until(lambda: any(f"/ip4/{there.address}/" in end for end in peer_addresses(anna, "Bo")))
         # Anna's router admits the peers that she has dialled, but her port is closed to strangers.
-        (reach,) = [one for one in anna.says("doctor")["checks"] if one["name"] == "reach"]
+        (reach,) = [one for one in anna.run_json("doctor")["checks"] if one["name"] == "reach"]
         assert "port 4411 is not reachable" in reach["detail"]
 
 
@@ -92,20 +92,22 @@ def test_an_invite_between_symmetric_nats_fails_with_advice_until_a_relay_is_ava
         anna.up()
         bo.up()
 
-        made = anna.says("invite", "--no-qr")
+        made = anna.run_json("invite", "--no-qr")
         assert made["note"].startswith("Your node may not be reachable from outside")
         assert made["note"].split(".")[0] in page(anna, "/invite")
         said = refused(bo, made["link"])
         assert "a router or firewall may be blocking the connection" in said
         assert "forward TCP port 4411" in said
 
-        bo.says("join", rita.says("invite", "--no-qr")["link"])
+        bo.run_json("join", rita.run_json("invite", "--no-qr")["link"])
         invite_by_relay(bo)
-        assert "others reach your node through a neighbour" in bo.says("status")["router"]["text"]
-        said = refused(bo, anna.says("invite", "--no-qr")["link"])
+        assert (
+            "others reach your node through a neighbour" in bo.run_json("status")["router"]["text"]
+        )
+        said = refused(bo, anna.run_json("invite", "--no-qr")["link"])
         assert "send Anna this link so that they can join you instead: passby://join/" in said
-        assert anna.says("join", Invite.link_in(said))["vouched"]
+        assert anna.run_json("join", Invite.link_in(said))["vouched"]
         until(lambda: "stays connected through a relay" in bo.log())
         assert all("/p2p-circuit" in end for end in peer_addresses(bo, "Anna"))
-        bo.says("give", "ladder")
-        until(lambda: anna.says("book")["lots"])
+        bo.run_json("give", "ladder")
+        until(lambda: anna.run_json("book")["lots"])

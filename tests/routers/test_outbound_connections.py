@@ -46,9 +46,9 @@ def test_a_new_node_contacts_only_the_destinations_in_the_manual(tmp_path: Path)
 
         anna = house.node(tmp_path / "anna", "Anna")
         anna.up()
-        until(lambda: anna.says("status")["router"]["state"] != "asking")
+        until(lambda: anna.run_json("status")["router"]["state"] != "asking")
         until(lambda: contacted_destinations() >= told)
         anna.run("doctor")
-        anna.says("down")
+        anna.run_json("down")
         heard.kill()
     assert contacted_destinations() == told

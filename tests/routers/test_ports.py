@@ -30,7 +30,7 @@ def anna(net: Lab, tmp_path_factory: pytest.TempPathFactory) -> Node:
 
 def router_of(node: Node) -> dict[str, object]:
     """Wait for the node's port mapping status, and return it."""
-    found = until(lambda: (now := node.says("status")["router"])["state"] != "asking" and now)
+    found = until(lambda: (now := node.run_json("status")["router"])["state"] != "asking" and now)
     assert isinstance(found, dict)
     return found
 
@@ -51,7 +51,7 @@ def test_each_port_mapping_protocol_gives_two_machines_different_external_ports(
     # Both addresses belong to one machine, and secure mode maps ports only for the requester.
     home = net.house(speaks="all", ipv6="closed", settings="secure_mode=no")
     home.machine.address("eth0", "192.168.1.3/24")
-    said = json.loads(home.machine.run(sys.executable, "-m", "tests.routers.ask"))
+    said = json.loads(home.machine.run(sys.executable, "-m", "tests.routers.request_port_mappings"))
     for way, (one, two) in said.items():
         assert one == [way, home.address, 4411, 1200]
         assert two[:2] == [way, home.address]
@@ -90,15 +90,15 @@ def test_an_invite_from_behind_one_router_works_from_behind_another(
     ben = net.house(random_ports=True).node(tmp_path, "Ben")
     ben.up()
     until(lambda: "run `passby doctor` for advice" in str(router_of(ben)["text"]))
-    ben.says("join", anna.says("invite")["link"])
-    assert [one["direction"] for one in ben.says("peers")["peers"]] == ["out"]
+    ben.run_json("join", anna.run_json("invite")["link"])
+    assert [one["direction"] for one in ben.run_json("peers")["peers"]] == ["out"]
     hers, his = reachability_check(anna), reachability_check(ben)
     assert hers["ok"]
     assert "this node is reachable from the internet" in str(hers["detail"])
     assert not his["ok"]
     assert "does not respond to port forwarding requests" in str(his["detail"])
     assert "forward TCP port 4411 to 192.168.1.2" in str(his["mend"])
-    ben.says("down")
+    ben.run_json("down")
 
 
 def test_homes_connect_over_ipv6_if_the_router_refuses_the_ipv4_port_mapping(
@@ -113,12 +113,12 @@ def test_homes_connect_over_ipv6_if_the_router_refuses_the_ipv4_port_mapping(
     said = router_of(one)
     assert said["state"] == "refused"
     assert home.address_v6 in str(said["text"])
-    other.says("join", one.says("invite")["link"])
-    (peer,) = other.says("peers")["peers"]
+    other.run_json("join", one.run_json("invite")["link"])
+    (peer,) = other.run_json("peers")["peers"]
     assert peer["addresses"] == [f"/ip6/{home.address_v6}/tcp/4411"]
     assert reachability_check(one)["ok"]
     assert "dport 4411" in firewall_rules(home)
-    one.says("down")
+    one.run_json("down")
     assert "dport 4411" not in firewall_rules(home)
 
 
@@ -135,9 +135,9 @@ def test_a_loopback_only_node_sends_no_packets(net: Lab, tmp_path: Path) -> None
     assert "unknown" in str(reachability_check(node)["detail"])
     assert "counter packets 0 bytes 0" in home.machine.run("nft", "list", "table", "inet", "c")
     # With a non-loopback listener the node would request a mapping, unless that is turned off.
-    node.says("down")
-    node.says("config", "set", "listen", "/ip4/0.0.0.0/tcp/4411")
-    node.says("config", "set", "ports", "leave")
+    node.run_json("down")
+    node.run_json("config", "set", "listen", "/ip4/0.0.0.0/tcp/4411")
+    node.run_json("config", "set", "ports", "leave")
     node.up()
     assert router_of(node)["state"] == "left"
     assert "counter packets 0 bytes 0" in home.machine.run("nft", "list", "table", "inet", "c")
@@ -166,5 +166,5 @@ def test_carrier_grade_nat_is_detected_and_reported(net: Lab, tmp_path: Path) ->
     said = router_of(node)
     assert said["state"] == "behind"
     assert "100.64.7.7" in str(said["text"])
-    assert not any("100.64.7.7" in one for one in node.says("id")["addresses"])
+    assert not any("100.64.7.7" in one for one in node.run_json("id")["addresses"])
     assert "ask them for a public IPv4 address" in str(reachability_check(node)["mend"])

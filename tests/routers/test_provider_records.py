@@ -34,7 +34,7 @@ def test_kubo_finds_the_nodes_provider_record_and_disabling_discovery_disconnect
             return machine.run("ss", "-Htn", "state", "established", "dport", "=", ":4001")
 
         assert not connections()
-        node.says("config", "set", "public_discovery", "true")
+        node.run_json("config", "set", "public_discovery", "true")
         until(lambda: api.call("GET", "/v1/discovery")["announced"])
         key = lookup_key(NETWORK_ID, topic_cell(cell_at(52.375, 4.884)), machine_clock())
         cid = "b" + b32encode(b"\x01\x55" + key).decode().lower().rstrip("=")
@@ -43,7 +43,7 @@ def test_kubo_finds_the_nodes_provider_record_and_disabling_discovery_disconnect
         assert api.call("POST", "/v1/discovery/search")["reachable"] == "relayed"
         assert connections()
 
-        node.says("config", "set", "public_discovery", "false")
+        node.run_json("config", "set", "public_discovery", "false")
         until(lambda: not connections())
         assert api.call("GET", "/v1/discovery")["state"] == "off"
         assert "bug" not in node.log()

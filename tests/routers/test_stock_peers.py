@@ -37,7 +37,7 @@ def test_kubo_identifies_and_pings_the_node_but_does_not_become_a_neighbour(tmp_
         assert refusal.returncode != 0
         assert "is an IPFS server, not a passby node" in " ".join(refusal.stderr.split())
 
-        address = next(own for own in ann.says("id")["addresses"] if ip in own)
+        address = next(own for own in ann.run_json("id")["addresses"] if ip in own)
         peer = address.rpartition("/")[2]
         kubo.run("swarm", "connect", address)
         seen = json.loads(kubo.run("id", peer))
@@ -45,8 +45,8 @@ def test_kubo_identifies_and_pings_the_node_but_does_not_become_a_neighbour(tmp_
         assert not any("passby" in protocol for protocol in seen["Protocols"])
         assert kubo.run("ping", "-n", "1", peer).count("Pong received") == 1
 
-        ann.says("give", "eggs")
-        assert ann.says("peers")["peers"] == []
+        ann.run_json("give", "eggs")
+        assert ann.run_json("peers")["peers"] == []
         assert ann.run("health", "--ready").returncode != 0
         assert peer in kubo.run("swarm", "peers")
         assert "/meshsub/" in " ".join(json.loads(kubo.run("id"))["Protocols"])
@@ -63,7 +63,7 @@ def test_join_resolves_dnsaddr_with_the_system_name_server_and_saves_the_peer_id
         ann = Node(here, tmp_path / "ann", "Ann", "--no-mdns")
         ben = Node(there, tmp_path / "ben", "Ben", "--no-mdns")
         ben.up()
-        address = next(own for own in ben.says("id")["addresses"] if ip in own)
+        address = next(own for own in ben.run_json("id")["addresses"] if ip in own)
         peer = address.rpartition("/")[2]
         records = (
             f"_dnsaddr.top.test=dnsaddr=/dnsaddr/missing.test/p2p/{peer}",
@@ -79,5 +79,5 @@ def test_join_resolves_dnsaddr_with_the_system_name_server_and_saves_the_peer_id
         mount = f'mount --bind {resolv_conf} /etc/resolv.conf && exec "$@"'
         up = (sys.executable, "-m", "passby.node.cli", "up", "--detach", "--home", str(ann.path))
         here.run("unshare", "--mount", "sh", "-c", mount, "sh", *up)
-        assert ann.says("join", "/dnsaddr/top.test")["peer_id"] == peer
+        assert ann.run_json("join", "/dnsaddr/top.test")["peer_id"] == peer
         assert Home(ann.path).config().bootstrap == (f"/dnsaddr/top.test/p2p/{peer}",)

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.e2e
 
 
 def neighbours(node: Node) -> list[str]:
-    return [peer["name"] for peer in node.says("peers")["peers"]]
+    return [peer["name"] for peer in node.run_json("peers")["peers"]]
 
 
 def test_discovered_peers_trade_while_the_dht_is_down_and_reconnect_after_an_address_change(
@@ -31,7 +31,7 @@ def test_discovered_peers_trade_while_the_dht_is_down_and_reconnect_after_an_add
         anna, bo = pair.anna, pair.bo
         for node, gift in ((anna, "ladder"), (bo, "kettle")):
             node.up()
-            node.says("give", gift)
+            node.run_json("give", gift)
         kettle = find_listing(anna, "kettle")
         complete_trade(bo, anna, find_listing(bo, "ladder"))
         until(lambda: (neighbours(anna), neighbours(bo)) == (["Bo"], ["Anna"]))
@@ -40,16 +40,16 @@ def test_discovered_peers_trade_while_the_dht_is_down_and_reconnect_after_an_add
         for server in pair.servers:
             server.stop()
         complete_trade(anna, bo, kettle)
-        anna.says("give", "bicycle")
+        anna.run_json("give", "bicycle")
         find_listing(bo, "bicycle")
 
         # The bootstrap server stays down, so both homes depend on the servers that they remember.
-        bo.says("down")
+        bo.run_json("down")
         for server in pair.servers[1:]:
             server.start()
         bo.inside = net.house().machine
         bo.up()
-        bo.says("give", "lamp")
+        bo.run_json("give", "lamp")
         complete_trade(anna, bo, find_listing(anna, "lamp"))
 
 
@@ -62,7 +62,7 @@ def test_a_large_chain_syncs_and_a_trade_completes_through_an_unmodified_kubo_re
         anna, bo = pair.anna, pair.bo
         import_backlog(anna, backlog)
         anna.up()
-        anna.says("give", "ladder")
+        anna.run_json("give", "ladder")
         bo.up()
         ladder = find_listing(bo, "ladder")
         fetch_backlog(bo, anna, ladder, backlog)

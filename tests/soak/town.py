@@ -59,7 +59,7 @@ class RealTown:
                 home.post("/v1/join", {"address": other.get("/v1/invite")["link"]})
 
     def _start(self, home: LocalNode) -> None:
-        home.start("tests.mixed_versions.turned_node", str(self._clock))
+        home.start("tests.mixed_versions.offset_clock_node", str(self._clock))
 
     def is_up(self, name: str) -> bool:
         return self.homes[name].pid is not None

@@ -32,7 +32,7 @@ from hypothesis.stateful import (
     run_state_machine_as_test,
 )
 from tests.examples import examples
-from tests.node.networks import MemoryMaker
+from tests.node.networks import MemoryNetworkFactory
 from trio.testing import MockClock
 
 from passby.geo.cells import cell_at, cell_text
@@ -139,7 +139,7 @@ class Person:
         self.chains.clock_guard.accept()
         sealing = TradeEncryption(self.chains, self.identity.box, salt)
         self.desk = TradeService(self.chains, self.clock, self.identity.code_key, salt, sealing)
-        network = MemoryMaker().node(name)
+        network = MemoryNetworkFactory().node(name)
         self.talk = Messenger(
             None, network, self.chains, sealing, key, self.identity.box, self.clock, lambda _: True
         )

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 import trio
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Street, street
 
 from passby.geo.book_lots import Side
@@ -17,7 +17,7 @@ from passby.node.market.listing_edit_entries import first_id
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 

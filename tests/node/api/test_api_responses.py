@@ -12,12 +12,16 @@ from pathlib import Path
 from typing import Any, Final
 
 import pytest
-from tests.node.api.kept_things import keep_things
-from tests.node.api.made_and_measured import make_and_recall, measure, show_documents
+from tests.node.api.community_and_learning_routes import call_community_routes, call_learning_routes
+from tests.node.api.item_routes import call_item_routes
+from tests.node.api.maker_and_sensor_routes import (
+    call_document_routes,
+    call_maker_routes,
+    call_sensor_routes,
+)
 from tests.node.api.page import EVENTS
 from tests.node.api.schema_check import ResponseChecker, operations
-from tests.node.api.served_and_learned import learn_from_all, serve_and_flag
-from tests.node.web.asking import entered
+from tests.node.web.http_client import open_sign_in_link
 from tests.polling import wait_for_chain
 
 from passby.geo.cells import cell_at, cell_text
@@ -184,12 +188,12 @@ def call_every_route(anna: Caller, bo: Caller) -> None:
     check_overdue_loan(anna, bo)
     check_payment_totals(anna, bo)
     call_private_data_routes(anna, bo)
-    keep_things(anna, bo, wait_for)
-    show_documents(anna, bo)
-    make_and_recall(anna, bo, wait_for)
-    measure(anna, anna.node.home.path.parent, wait_for)
-    serve_and_flag(anna, bo, wait_for)
-    learn_from_all(anna, bo)
+    call_item_routes(anna, bo, wait_for)
+    call_document_routes(anna, bo)
+    call_maker_routes(anna, bo, wait_for)
+    call_sensor_routes(anna, anna.node.home.path.parent, wait_for)
+    call_community_routes(anna, bo, wait_for)
+    call_learning_routes(anna, bo)
     call_ledger_routes(anna, bo)
 
 
@@ -220,7 +224,7 @@ def call_web_ui_routes(bo: Caller) -> None:
     """Change a setting, sign a browser in, and revoke its session."""
     assert bo("POST /v1/settings", key="place", value="the blue door")["value"] == "the blue door"
     assert {"key", "value", "meaning"} == bo("GET /v1/settings")["settings"][0].keys()
-    entered(bo("POST /v1/page")["link"])
+    open_sign_in_link(bo("POST /v1/page")["link"])
     (held,) = bo("GET /v1/passes")["passes"]
     assert bo("POST /v1/passes/{id}/take-back", held["id"]) == held
     assert [one["here"] for one in bo("GET /v1/devices")["devices"]] == [True]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from tests.node.market.test_edit_own_listings import Household
-from tests.node.nlu.test_clause_splitting import AROUND
+from tests.node.nlu.test_clause_splitting import SITUATION
 
 from passby.geo.lexicon.similar_names import SIMILAR
 from passby.ledger.store_sqlite import MemoryStore
@@ -41,15 +41,15 @@ async def test_name_lookups_through_the_index_agree_with_a_scan_of_all_listings(
     await index.refresh_meanings()
     every = [listing.candidate for listing in index.every()]
     assert sorted(lot.name for lot in every) == sorted(NAMES)
-    scanned = AROUND._replace(subjects=[lot_subject("own", lot) for lot in every])
-    indexed = AROUND._replace(subjects=[], own_listings=index.for_clause)
+    scanned = SITUATION._replace(subjects=[lot_subject("own", lot) for lot in every])
+    indexed = SITUATION._replace(subjects=[], own_listings=index.for_clause)
     for typed in (*TYPED, every[3].id[:6]):
         words = telling_words(typed)
         accepted = {lot.id for lot in every if named_by(words, [lot]).found}
         assert accepted <= index.matching(words), typed
         similar = {lot.id for lot in every if same(typed, lot.name) >= SIMILAR}
         assert similar <= index.similar_to(typed), typed
-        clause = clause_of(f"pause the {typed}", AROUND.home)
+        clause = clause_of(f"pause the {typed}", SITUATION.home)
         assert clause is not None
         assert choices(clause, indexed) == choices(clause, scanned), typed
     assert len(index.matching(["ladder"])) == 1

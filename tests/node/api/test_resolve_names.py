@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
-from tests.node.trust.test_reputation import traded
+from tests.node.trust.test_reputation import settled_trade
 
 from passby.node.api import other_listings
 from passby.node.api.messages import MessagesApi
@@ -26,8 +26,8 @@ async def test_name_lookup_is_not_restricted_by_the_apis_limit_on_list_length(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(other_listings, "API_LIST_MAX", 1)
-    async with street(MemoryMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         names = ("Tiffany lamp", "Desk lamp", "Oak chair")
         lots = {name: await ann.list(name=name) for name in names}
         await eventually(lambda: all(map(ben.has_lot, lots.values())))
@@ -44,9 +44,9 @@ async def test_name_lookup_is_not_restricted_by_the_apis_limit_on_list_length(
 async def test_name_lookup_caches_finished_trades_but_sees_new_ratings_and_names(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    async with street(MemoryMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
-        node, trade = ann.participant, await traded(ann, ben)
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
+        node, trade = ann.participant, await settled_trade(ann, ben)
         api, steps, read = resolver(node), node.chains.reader.steps, list[bytes]()
 
         def counting_steps(trade_id: bytes, author: bytes, limit: int) -> list[Record]:

@@ -6,7 +6,7 @@ import socket
 
 import pytest
 from tests.mixed_versions.test_previous_release import EGGS
-from tests.node.cli.neighbours import joined
+from tests.node.cli.neighbours import connected_pair
 from tests.node.market.test_retractions import SECRET, files_with
 from tests.node.web.pages.test_pages_two_users import taken_photo
 from tests.polling import until
@@ -35,10 +35,10 @@ def test_erasing_a_listing_deletes_its_text_and_otherwise_unused_photos_on_a_pee
         for width in widths:
             (tmp_path / f"{width}.jpg").write_bytes(taken_photo(width, 300))
             options += ["--photo", str(tmp_path / f"{width}.jpg")]
-        return node.says(capsys, "give", name, "--text", name, *options)["id"]
+        return node.run_json(capsys, "give", name, "--text", name, *options)["id"]
 
-    with joined(tmp_path, "Anna", "Bo") as (anna, bo):
-        bo.says(capsys, "watch", "ladder")
+    with connected_pair(tmp_path, "Anna", "Bo") as (anna, bo):
+        bo.run_json(capsys, "watch", "ladder")
         lot, other = (
             offer_with_photos(anna, f"{SECRET} ladder", 400, 500),
             offer_with_photos(anna, "wooden ladder", 500),
@@ -50,13 +50,13 @@ def test_erasing_a_listing_deletes_its_text_and_otherwise_unused_photos_on_a_pee
         until(lambda: {lot, other} <= {row["lot"] for row in bo.get("/v1/news")["notices"]})
         assert files_with(bo.path, SECRET)
 
-        assert "older or modified" in anna.shows(capsys, "ledger", "erase", lot, "--yes")
+        assert "older or modified" in anna.run_text(capsys, "ledger", "erase", lot, "--yes")
 
         until(lambda: not files_with(tmp_path, SECRET))
         until(lambda: not list(tmp_path.rglob(f"{single[:32]}*")))
         assert list(photos.glob(f"{shared[:32]}*"))
         assert other in str(bo.get("/v1/news"))
-        assert bo.says(capsys, "audit")["exit"] == 0
+        assert bo.run_json(capsys, "audit")["exit"] == 0
     assert not files_with(tmp_path, SECRET)
 
 
@@ -72,14 +72,14 @@ def test_node_leave_erases_wanted_and_closed_listings_and_reports_the_data_peers
     tmp_path, capsys, monkeypatch
 ):
     monkeypatch.chdir(tmp_path)
-    with joined(tmp_path, "Anna", "Bo") as (anna, bo):
+    with connected_pair(tmp_path, "Anna", "Bo") as (anna, bo):
         eggs, ended, current = publish(anna), publish(bo), publish(bo, name="Jam")
         wanted = publish(bo, side="request", name=SECRET)
         post(bo, f"/v1/lots/{ended}/close")
         trade = until(lambda: post(bo, "/v1/trades", lot=eggs, amount=6))["id"]
         until(lambda: anna.get(f"/v1/trades/{trade}"))
 
-        output = bo.shows(capsys, "node", "leave", "--yes")
+        output = bo.run_text(capsys, "node", "leave", "--yes")
 
         for text in ("withdrawn: 1", "cancelled: 1", "still read: 1", "Peers keep your name"):
             assert text in output
@@ -87,5 +87,5 @@ def test_node_leave_erases_wanted_and_closed_listings_and_reports_the_data_peers
         assert anna.get(f"/v1/trades/{trade}")["state"] != "PROPOSED"
         assert payload_state(anna, current) == "here"
         assert bo.up()[0] == 0
-        bo.shows(capsys, "listing", "resume", "--all")
+        bo.run_text(capsys, "listing", "resume", "--all")
         assert bo.get(f"/v1/lots/{current}")["remaining"]

@@ -5,8 +5,8 @@ from __future__ import annotations
 from functools import partial
 
 import pytest
-from tests.node.delivery import ROOM, Delivery
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.delivery import CARGO_SPACE, Delivery
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.node.cli.trades import evidence_lines
@@ -18,23 +18,23 @@ pytestmark = pytest.mark.slow
 
 async def test_delivered_goods_are_shown_in_the_sellers_unit_and_not_the_carriers() -> None:
     """The seller offers millilitres, while the carrier measures cargo space in grams."""
-    async with street(MemoryMaker()) as lane:
-        ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
         goods = await ann.list()
-        room = await cyd.list(**(ROOM | {"unit": "GRM"}))
+        room = await cyd.list(**(CARGO_SPACE | {"unit": "GRM"}))
         await eventually(lambda: ben.has_lot(goods) and ben.has_lot(room))
         await eventually(lambda: ann.has_lot(room) and cyd.has_lot(goods))
         delivery = Delivery(lane, ann, ben, cyd)
         desk = ben.participant.trading.trade_service
         delivery.id = (await desk.propose(goods, 473, carriers=[(room, 450)])).id
         for household in (ann, cyd):
-            await household.sees(delivery.id, TradeState.PROPOSED)
+            await household.wait_for_trade(delivery.id, TradeState.PROPOSED)
             await household.participant.trading.trade_service.accept(delivery.id)
-        await delivery.all_see(TradeState.CONFIRMED)
+        await delivery.wait_for_state(TradeState.CONFIRMED)
         for giver, receiver in ((ann, cyd), (cyd, ben)):
             code = receiver.code(delivery.id)
             await giver.participant.trading.trade_service.handover(delivery.id, code, None)
-            await delivery.all_see(TradeState.IN_CUSTODY)
+            await delivery.wait_for_state(TradeState.IN_CUSTODY)
             await eventually(partial(has_goods, delivery, receiver.name))
         for amount, words in (
             (400, "ben received 400 ml of the goods"),

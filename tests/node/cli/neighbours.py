@@ -22,7 +22,7 @@ from passby.node.home.data_directory import Home
 from passby.protocol.errors import LocalError
 
 Capture = pytest.CaptureFixture[str]
-AWAIT_S = 60
+TIMEOUT_S = 60
 """A generous timeout for busy machines. No test here measures speed."""
 
 
@@ -46,7 +46,7 @@ class Neighbour:
         done = run_passby("up", "--detach", "--json", *words, "--home", str(self.path))
         return done.returncode, done.stdout, done.stderr
 
-    def says(self, capsys: Capture, *words: str) -> Any:
+    def run_json(self, capsys: Capture, *words: str) -> Any:
         """Run a command and return its parsed JSON output. Raise `CommandError` if it fails."""
         capsys.readouterr()
         code = self.code(*words)
@@ -56,7 +56,7 @@ class Neighbour:
         lines = [json.loads(line) for line in shown.out.splitlines()]
         return lines[0] if len(lines) == 1 else lines
 
-    def refuses(self, capsys: Capture, code: int, *words: str) -> str:
+    def run_failing(self, capsys: Capture, code: int, *words: str) -> str:
         """Assert that a command fails with exit code `code`, and return its message and hint."""
         capsys.readouterr()
         assert self.code(*words) == code
@@ -66,7 +66,7 @@ class Neighbour:
         assert fault["exit_code"] == code
         return f"{fault['message']} {fault['hint']}"
 
-    def shows(self, capsys: Capture, *words: str) -> str:
+    def run_text(self, capsys: Capture, *words: str) -> str:
         """Run a command and return its text output. Raise `CommandError` if it fails."""
         capsys.readouterr()
         if code := run([*words, "--home", str(self.path)]):
@@ -90,7 +90,7 @@ Pair = tuple[Neighbour, Neighbour]
 
 
 @contextmanager
-def awake(folder: Path, *names: str) -> Iterator[Pair]:
+def unconnected_pair(folder: Path, *names: str) -> Iterator[Pair]:
     """Run two unconnected nodes for the duration of the block."""
     one, other = (
         Neighbour(folder / name[0].lower(), name, at)
@@ -107,36 +107,36 @@ def awake(folder: Path, *names: str) -> Iterator[Pair]:
 
 
 @contextmanager
-def joined(folder: Path, *names: str) -> Iterator[Pair]:
+def connected_pair(folder: Path, *names: str) -> Iterator[Pair]:
     """Run two connected nodes for the duration of the block."""
-    with awake(folder, *names) as both:
+    with unconnected_pair(folder, *names) as both:
         join(*both)
         both[1].partner, both[0].partner = both
         yield both
 
 
-def told(one: Neighbour, capsys: Capture, line: str) -> str:
+def cli_output(one: Neighbour, capsys: Capture, line: str) -> str:
     """Run a command line, split at whitespace, and return its output."""
-    return one.shows(capsys, *line.split())
+    return one.run_text(capsys, *line.split())
 
 
-def finds(one: Neighbour, capsys: Capture, thing: str) -> None:
+def wait_for_listing(one: Neighbour, capsys: Capture, thing: str) -> None:
     """Wait until a listing search for `thing` has at least one result on this node."""
     if partner := getattr(one, "partner", None):
         # The search is fuzzy, so an older listing could match before the intended one has arrived.
         with suppress(LocalError):  # the other node is stopped
             wait_for_chain(partner, one)
-    until(lambda: one.says(capsys, "find", *thing.split())["lots"])
+    until(lambda: one.run_json(capsys, "find", *thing.split())["lots"])
 
 
-def refused(one: Neighbour, capsys: Capture, line: str) -> list[str]:
+def cli_error_lines(one: Neighbour, capsys: Capture, line: str) -> list[str]:
     """Run a command that must be refused, and return the lines of its error message."""
     capsys.readouterr()
     assert run([*line.split(), "--home", str(one.path)]) in (2, 4)
     return capsys.readouterr().err.splitlines()
 
 
-def at_terminal(one: Neighbour, line: str, answer: str) -> str:
+def run_in_terminal(one: Neighbour, line: str, answer: str) -> str:
     """Run a command on a pseudo-terminal, type `answer`, assert success and return the output."""
     ours, theirs = pty.openpty()
     command = [sys.executable, "-m", "passby.node.cli", *line.split(), "--home", str(one.path)]

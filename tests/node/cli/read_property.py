@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
-from tests.node.cli.neighbours import Neighbour, joined
+from tests.node.cli.neighbours import Neighbour, connected_pair
 from tests.polling import until
 
 from passby.node.api.client import Client
@@ -53,7 +53,7 @@ def corpus() -> list[str]:
     return [*said, *steps, *ads, *(f"offer {row}" for row in rows("parsing/sentences.txt"))]
 
 
-def typed(home: Neighbour, *words: str) -> tuple[int, str, list[tuple[str, Any, Any]]]:
+def run_and_record(home: Neighbour, *words: str) -> tuple[int, str, list[tuple[str, Any, Any]]]:
     """Run a command. Return its exit code, output and API writes as (path, body, response)."""
     changes, call = [], Client.call
 
@@ -90,12 +90,12 @@ def is_same(first: Any, second: Any, key: str = "") -> bool:
 def check(seller: Neighbour, buyer: Neighbour, sentence: str) -> str:
     """Check that running a sentence does what `dev read` reports, and return the outcome type."""
     words = [word for word in sentence.split() if word == "-" or not word.startswith("-")]
-    code, output, changes = typed(seller, "read", "--json", "--", *words)
+    code, output, changes = run_and_record(seller, "read", "--json", "--", *words)
     assert (code, changes) == (0, []), (sentence, output)
     report = json.loads(output)
     if "request" not in report and "error" not in report:
         return "no request"  # not run, since it may be a command such as `leave`
-    code, output, changes = typed(seller, *words, "--yes")
+    code, output, changes = run_and_record(seller, *words, "--yes")
     if "error" in report:
         assert (code != 0, changes) == (True, []), (sentence, output)
         return "asked"
@@ -115,7 +115,7 @@ def check(seller: Neighbour, buyer: Neighbour, sentence: str) -> str:
 
 def _check_received(buyer: Neighbour, lot: dict[str, Any], lot_id: str, sentence: str) -> None:
     def received() -> dict[str, Any] | None:
-        code = typed(buyer, "book", lot_id, "--json")[0]
+        code = run_and_record(buyer, "book", lot_id, "--json")[0]
         return Session(buyer.path, as_json=True).get(f"/v1/lots/{lot_id}") if not code else None
 
     theirs = until(received)
@@ -136,12 +136,12 @@ def _check_received(buyer: Neighbour, lot: dict[str, Any], lot_id: str, sentence
 
 def check_all(folder: Path, sentences: Iterable[str]) -> Counter[str]:
     """Assert on two new nodes that each sentence does what `dev read` reports. Count outcomes."""
-    with joined(folder, "Anna", "Bo") as (anna, bo), redirect_stdout(io.StringIO()):
-        anna_key = json.loads(typed(anna, "id", "--json")[1])["author"]
+    with connected_pair(folder, "Anna", "Bo") as (anna, bo), redirect_stdout(io.StringIO()):
+        anna_key = json.loads(run_and_record(anna, "id", "--json")[1])["author"]
         assert bo.code("follow", anna_key) == 0  # an author who is not followed has a storage quota
         for name in ("guitar", "drill", "muffins", "toaster", "pram", "lamp", "tent"):
             assert bo.code("offer", "--title", name, "--price", "20EUR") == 0
-        until(lambda: "tent" in typed(anna, "book")[1])
+        until(lambda: "tent" in run_and_record(anna, "book")[1])
         outcomes, failures = Counter(), []
         for sentence in sentences:
             try:

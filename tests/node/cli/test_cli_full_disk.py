@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from tests.node.cli.test_cli_read_only_disk import can_have_still_disks
+from tests.node.cli.test_cli_read_only_disk import can_mount_read_only
 
 pytestmark = pytest.mark.e2e
 
@@ -34,7 +34,7 @@ passby up 2>"$2/up"; echo "up $?"
 def test_status_reports_a_full_disk_and_failed_writes_exit_with_the_documented_code(
     tmp_path: Path,
 ) -> None:
-    if not can_have_still_disks(tmp_path):
+    if not can_mount_read_only(tmp_path):
         pytest.skip("no mount namespaces for this user")
     small, said = tmp_path / "small", tmp_path / "said"
     small.mkdir()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, awake, finds, join, told
+from tests.node.cli.neighbours import Capture, cli_output, join, unconnected_pair, wait_for_listing
 from tests.polling import until
 
 from passby.node.api.client import Client
@@ -17,14 +17,14 @@ pytestmark = pytest.mark.e2e
 def test_the_buyer_has_the_pickup_code_as_soon_as_the_sellers_accept_command_returns(
     tmp_path: Path, capsys: Capture
 ) -> None:
-    with awake(tmp_path, "Anna", "Bo") as (anna, bo):
+    with unconnected_pair(tmp_path, "Anna", "Bo") as (anna, bo):
         join(anna, bo)
-        until(lambda: bo.says(capsys, "peers")["peers"][0]["name"] == "Anna")
+        until(lambda: bo.run_json(capsys, "peers")["peers"][0]["name"] == "Anna")
 
-        told(anna, capsys, "sell ladder for 9 euro")
-        finds(bo, capsys, "ladder")
-        bo.shows(capsys, "buy", "ladder", "--yes")
-        (trade,) = until(lambda: anna.says(capsys, "trade", "list")["trades"])
+        cli_output(anna, capsys, "sell ladder for 9 euro")
+        wait_for_listing(bo, capsys, "ladder")
+        bo.run_text(capsys, "buy", "ladder", "--yes")
+        (trade,) = until(lambda: anna.run_json(capsys, "trade", "list")["trades"])
         taker = Client(Home.open(bo.path), "")
-        anna.shows(capsys, "accept")
+        anna.run_text(capsys, "accept")
         assert taker.call("GET", f"/v1/trades/{trade['id']}")["code"]

@@ -33,13 +33,13 @@ def run_on_read_only_disk(folder: Path, *command: str) -> subprocess.CompletedPr
     )
 
 
-def can_have_still_disks(folder: Path) -> bool:
+def can_mount_read_only(folder: Path) -> bool:
     return bool(shutil.which("unshare")) and run_on_read_only_disk(folder, "true").returncode == 0
 
 
 @pytest.mark.parametrize("closed", [True, False])
 def test_audit_and_backup_work_on_a_read_only_disk(tmp_path: Path, *, closed: bool) -> None:
-    if not can_have_still_disks(tmp_path):
+    if not can_mount_read_only(tmp_path):
         pytest.skip("no mount namespaces for this user")
     made = create_home(
         tmp_path / "made", Config(name="Anna", cell="881969c9b7fffff"), now_ms=1_700_000_000_000

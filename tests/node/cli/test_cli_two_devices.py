@@ -27,9 +27,9 @@ class Phone(Neighbour):
         root = Certificate.parse(Home.open(of.path).certificate).root.hex()
         listen = ["--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns", "--yes"]
         place = ["--at", "52.375,4.884", "--name", "Ida's phone"]
-        key = self.says(capsys, "init", *place, "--for", root, *listen)["author"]
-        made = of.says(capsys, "device", "add", key, "--words-file", str(words))
-        self.says(capsys, "device", "accept", made["certificate"])
+        key = self.run_json(capsys, "init", *place, "--for", root, *listen)["author"]
+        made = of.run_json(capsys, "device", "add", key, "--words-file", str(words))
+        self.run_json(capsys, "device", "accept", made["certificate"])
 
 
 @pytest.fixture
@@ -38,7 +38,7 @@ def three(tmp_path: Path, capsys: Capture) -> Iterator[Three]:
     laptop = Neighbour.__new__(Neighbour)
     laptop.path = tmp_path / "laptop"
     listen = ["--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns", "--yes"]
-    made = laptop.says(capsys, "init", "--name", "Ida", "--at", "52.375,4.884", *listen)
+    made = laptop.run_json(capsys, "init", "--name", "Ida", "--at", "52.375,4.884", *listen)
     (tmp_path / "phone.words").write_text(made["words"], encoding="utf-8")
     ben = Neighbour(tmp_path / "ben", "Ben", "52.377,4.884")
     phone = Phone(tmp_path / "phone", laptop, capsys)
@@ -59,41 +59,41 @@ def test_the_phone_sells_the_laptops_offer_and_queues_the_handover_if_the_laptop
     three: Three, capsys: Capture
 ) -> None:
     laptop, phone, ben = three
-    lot = laptop.says(capsys, *MACHINE)["id"][:8]
-    until(lambda: lot in phone.shows(capsys, "book"))
+    lot = laptop.run_json(capsys, *MACHINE)["id"][:8]
+    until(lambda: lot in phone.run_text(capsys, "book"))
     # The user cannot buy, on the phone, the offer that she listed on the laptop.
     wish = ["request", "Sewing machine", "--category", "tools/sewing", "--price", "30EUR"]
-    assert lot not in phone.shows(capsys, *wish)
-    assert "your own" in phone.refuses(capsys, 4, "propose", lot)
-    assert phone.says(capsys, "edit", lot, "--price", "15EUR")["remaining"] == 1
-    until(lambda: "15.00" in ben.shows(capsys, "book"))
-    trade = ben.says(capsys, "propose", lot)["id"]
+    assert lot not in phone.run_text(capsys, *wish)
+    assert "your own" in phone.run_failing(capsys, 4, "propose", lot)
+    assert phone.run_json(capsys, "edit", lot, "--price", "15EUR")["remaining"] == 1
+    until(lambda: "15.00" in ben.run_text(capsys, "book"))
+    trade = ben.run_json(capsys, "propose", lot)["id"]
     until(lambda: phone.code("trade", "show", trade) == 0)
-    assert phone.says(capsys, "accept", trade)["legs"][0]["reserved"]
-    code = until(lambda: ben.says(capsys, "trade", "show", trade)["code"])
-    until(lambda: phone.says(capsys, "trade", "show", trade)["legs"][0]["committed"])
+    assert phone.run_json(capsys, "accept", trade)["legs"][0]["reserved"]
+    code = until(lambda: ben.run_json(capsys, "trade", "show", trade)["code"])
+    until(lambda: phone.run_json(capsys, "trade", "show", trade)["legs"][0]["committed"])
     laptop.down()
     wrong = ["handover", trade, "--code", "inch win canvas entire"]
-    assert "isn't the recipient's pickup code" in phone.refuses(capsys, 4, *wrong)
+    assert "isn't the recipient's pickup code" in phone.run_failing(capsys, 4, *wrong)
     assert phone.code("handover", trade, "--code", code) == 0
     assert "once that device is online" in capsys.readouterr().err
     assert laptop.up()[0] == 0
-    until(lambda: ben.says(capsys, "trade", "show", trade)["state"] == "IN_CUSTODY")
+    until(lambda: ben.run_json(capsys, "trade", "show", trade)["state"] == "IN_CUSTODY")
     for one in three:
-        assert one.says(capsys, "audit")["exit"] == 0
+        assert one.run_json(capsys, "audit")["exit"] == 0
 
 
 def test_the_phone_shows_the_pickup_code_for_a_request_made_on_the_laptop(
     three: Three, capsys: Capture
 ) -> None:
     laptop, phone, ben = three
-    lot = ben.says(capsys, *MACHINE)["id"][:8]
-    until(lambda: lot in laptop.shows(capsys, "book"))
-    trade = laptop.says(capsys, "propose", lot)["id"]
+    lot = ben.run_json(capsys, *MACHINE)["id"][:8]
+    until(lambda: lot in laptop.run_text(capsys, "book"))
+    trade = laptop.run_json(capsys, "propose", lot)["id"]
     until(lambda: ben.code("accept", trade) == 0)
-    code = until(lambda: laptop.says(capsys, "trade", "show", trade)["code"])
+    code = until(lambda: laptop.run_json(capsys, "trade", "show", trade)["code"])
     until(lambda: phone.code("trade", "show", trade) == 0)
     laptop.down()
-    until(lambda: phone.says(capsys, "trade", "show", trade)["code"] == code)
-    until(lambda: ben.says(capsys, "trade", "show", trade)["legs"][0]["committed"])
-    assert ben.says(capsys, "handover", trade, "--code", code)["state"] == "IN_CUSTODY"
+    until(lambda: phone.run_json(capsys, "trade", "show", trade)["code"] == code)
+    until(lambda: ben.run_json(capsys, "trade", "show", trade)["legs"][0]["committed"])
+    assert ben.run_json(capsys, "handover", trade, "--code", code)["state"] == "IN_CUSTODY"

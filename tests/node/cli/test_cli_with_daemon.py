@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, Pair, awake, join
+from tests.node.cli.neighbours import Capture, Neighbour, Pair, join, unconnected_pair
 from tests.polling import until
 
 from passby.node import _trade_visibility
@@ -29,7 +29,7 @@ pytestmark = pytest.mark.e2e
 
 @pytest.fixture(scope="module")
 def running_nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
-    with awake(tmp_path_factory.mktemp("s"), "Anna", "Bo") as both:
+    with unconnected_pair(tmp_path_factory.mktemp("s"), "Anna", "Bo") as both:
         yield both
 
 
@@ -42,13 +42,13 @@ def neighbours(running_nodes: Pair) -> Pair:
 
 def test_status_and_id_describe_the_running_node(running_nodes: Pair, capsys: Capture) -> None:
     anna, _ = running_nodes
-    status = anna.says(capsys, "status")
-    me = anna.says(capsys, "id")
+    status = anna.run_json(capsys, "status")
+    me = anna.run_json(capsys, "id")
     assert status["name"] == me["name"] == "Anna"
     assert status["author"] == me["author"]
     assert me["author"] == Home.open(anna.path).ledger_key().public.hex()
     assert me["addresses"][0].startswith("/ip4/127.0.0.1/tcp/")
-    shown = anna.shows(capsys, "status")
+    shown = anna.run_text(capsys, "status")
     assert shown.startswith("Anna has been running for ")
 
 
@@ -57,19 +57,19 @@ def test_a_second_daemon_on_one_data_directory_reports_the_pid_of_the_first(
 ) -> None:
     anna, _ = running_nodes
     pid = Home.open(anna.path).daemon_pid()
-    assert f"process {pid}" in anna.refuses(capsys, 1, "up")
-    assert f"process {pid}" in anna.refuses(capsys, 1, "up", "--detach")
+    assert f"process {pid}" in anna.run_failing(capsys, 1, "up")
+    assert f"process {pid}" in anna.run_failing(capsys, 1, "up", "--detach")
 
 
 def test_a_wrong_address_for_a_connected_peer_is_not_saved(
     neighbours: Pair, capsys: Capture
 ) -> None:
     anna, bo = neighbours
-    address = anna.says(capsys, "id")["addresses"][0]
+    address = anna.run_json(capsys, "id")["addresses"][0]
     wrong = re.sub(r"/tcp/[0-9]+/", "/tcp/1/", address)
-    assert "connection refused" in bo.refuses(capsys, 1, "join", wrong)
+    assert "connection refused" in bo.run_failing(capsys, 1, "join", wrong)
     assert wrong not in Home.open(bo.path).config().bootstrap
-    assert bo.says(capsys, "join", address)["peer_id"] == address.rpartition("/")[2]
+    assert bo.run_json(capsys, "join", address)["peer_id"] == address.rpartition("/")[2]
     assert address in Home.open(bo.path).config().bootstrap
 
 
@@ -78,96 +78,100 @@ def test_joining_creates_a_vouch_and_the_vouch_command_removes_and_restores_it(
 ) -> None:
     """A vouch is a user's statement of trust in another user."""
     anna, bo = neighbours
-    until(lambda: "Bo " in anna.shows(capsys, "vouch", "--list"))
-    assert anna.shows(capsys, "vouch", "Bo", "--off") == "You no longer trust Bo.\n"
-    assert "You don't trust anyone yet" in anna.shows(capsys, "vouch")
-    assert anna.says(capsys, "vouch", "bo")["stands"] is True
-    until(lambda: [one["name"] for one in bo.says(capsys, "vouch", "--list")["given"]] == ["Anna"])
-    anna.refuses(capsys, 2, "vouch", "--list", "Bo")
-    anna.refuses(capsys, 4, "vouch", "Nobody")
+    until(lambda: "Bo " in anna.run_text(capsys, "vouch", "--list"))
+    assert anna.run_text(capsys, "vouch", "Bo", "--off") == "You no longer trust Bo.\n"
+    assert "You don't trust anyone yet" in anna.run_text(capsys, "vouch")
+    assert anna.run_json(capsys, "vouch", "bo")["stands"] is True
+    until(
+        lambda: [one["name"] for one in bo.run_json(capsys, "vouch", "--list")["given"]] == ["Anna"]
+    )
+    anna.run_failing(capsys, 2, "vouch", "--list", "Bo")
+    anna.run_failing(capsys, 4, "vouch", "Nobody")
 
 
 def test_blocked_peers_and_subnets_are_listed_and_can_be_unblocked(
     running_nodes: Pair, capsys: Capture
 ) -> None:
     anna, bo = running_nodes
-    assert anna.shows(capsys, "block").startswith(
+    assert anna.run_text(capsys, "block").startswith(
         "You haven't blocked anyone. To block someone: passby neighbour block "
     )
-    assert "not a valid IP address or subnet" in anna.refuses(capsys, 2, "block", "192.0.2.0/99")
-    assert anna.says(capsys, "block", "203.0.113.0/24")["kind"] == "subnet"
-    assert anna.says(capsys, "block", "203.0.113.77/24")["changed"] is False
-    me, other = anna.says(capsys, "id"), bo.says(capsys, "id")
-    assert anna.says(capsys, "block", other["peer_id"])["kind"] == "peer"
-    assert "203.0.113.0/24" in anna.shows(capsys, "block", "--list")
+    assert "not a valid IP address or subnet" in anna.run_failing(
+        capsys, 2, "block", "192.0.2.0/99"
+    )
+    assert anna.run_json(capsys, "block", "203.0.113.0/24")["kind"] == "subnet"
+    assert anna.run_json(capsys, "block", "203.0.113.77/24")["changed"] is False
+    me, other = anna.run_json(capsys, "id"), bo.run_json(capsys, "id")
+    assert anna.run_json(capsys, "block", other["peer_id"])["kind"] == "peer"
+    assert "203.0.113.0/24" in anna.run_text(capsys, "block", "--list")
     for own in ("Anna", me["author"], me["root"], me["peer_id"], "0.0.0.0/0"):
-        anna.refuses(capsys, 2, "block", own)
-    anna.refuses(capsys, 4, "block", "Nobody")
-    anna.refuses(capsys, 2, "block", "--list", "Bo")
+        anna.run_failing(capsys, 2, "block", own)
+    anna.run_failing(capsys, 4, "block", "Nobody")
+    anna.run_failing(capsys, 2, "block", "--list", "Bo")
     for what in ("203.0.113.0/24", other["peer_id"][:16]):
         assert anna.code("unblock", what) == 0
-    anna.refuses(capsys, 4, "unblock", "Bo")
-    anna.refuses(capsys, 4, "unban", other["peer_id"])
-    assert anna.says(capsys, "block", "--list") == {"blocked": []}
+    anna.run_failing(capsys, 4, "unblock", "Bo")
+    anna.run_failing(capsys, 4, "unban", other["peer_id"])
+    assert anna.run_json(capsys, "block", "--list") == {"blocked": []}
 
 
 def test_an_invite_is_printed_as_a_qr_code_and_saved_as_an_image(
     running_nodes: Pair, capsys: Capture, tmp_path: Path
 ) -> None:
     anna, _ = running_nodes
-    drawn = anna.shows(capsys, "invite", "--qr")
+    drawn = anna.run_text(capsys, "invite", "--qr")
     assert drawn.startswith("passby://join/")
     assert "\u2588" in drawn or "\u2584" in drawn
     for name, magic in (("i.svg", b"<?xml"), ("i.png", b"\x89PNG")):
         assert anna.code("invite", "--save", str(tmp_path / name)) == 0
         assert (tmp_path / name).read_bytes().startswith(magic)
-    anna.refuses(capsys, 2, "invite", "--save", str(tmp_path / "i.gif"))
-    anna.refuses(capsys, 1, "invite", "--save", str(tmp_path / "none" / "i.svg"))
+    anna.run_failing(capsys, 2, "invite", "--save", str(tmp_path / "i.gif"))
+    anna.run_failing(capsys, 1, "invite", "--save", str(tmp_path / "none" / "i.svg"))
 
 
 def test_follow_accepts_an_authors_name_key_or_listing_id_and_unfollow_reverses_it(
     neighbours: Pair, capsys: Capture
 ) -> None:
     anna, bo = neighbours
-    assert "You aren't following anyone yet" in bo.shows(capsys, "follow", "--list")
+    assert "You aren't following anyone yet" in bo.run_text(capsys, "follow", "--list")
     wish = ["request", "Ladder", "--category", "tools/ladder", "--price", "3EUR"]
-    lot = anna.says(capsys, *wish)
+    lot = anna.run_json(capsys, *wish)
     wanted = ["book", "--wanted"]
-    until(lambda: any(one["id"] == lot["id"] for one in bo.says(capsys, *wanted)["lots"]))
-    me = anna.says(capsys, "id")["author"]
-    assert bo.shows(capsys, "follow", lot["id"][:10]) == "You are now following Anna.\n"
-    assert bo.says(capsys, "follow", "anna") == {
+    until(lambda: any(one["id"] == lot["id"] for one in bo.run_json(capsys, *wanted)["lots"]))
+    me = anna.run_json(capsys, "id")["author"]
+    assert bo.run_text(capsys, "follow", lot["id"][:10]) == "You are now following Anna.\n"
+    assert bo.run_json(capsys, "follow", "anna") == {
         "author": me,
         "name": "Anna",
         "follows": True,
         "changed": False,
     }
-    assert bo.says(capsys, "follow", lot["id"])["author"] == me
-    (followed,) = bo.says(capsys, "follow", "--list")["followed"]
+    assert bo.run_json(capsys, "follow", lot["id"])["author"] == me
+    (followed,) = bo.run_json(capsys, "follow", "--list")["followed"]
     assert (followed["author"], followed["name"]) == (me, "Anna")
     assert followed["entries"] >= 2
-    assert "in sync" in bo.shows(capsys, "follow")
+    assert "in sync" in bo.run_text(capsys, "follow")
     assert FollowedAuthors(Home.open(bo.path).followed_path).authors() == (bytes.fromhex(me),)
-    assert bo.says(capsys, "unfollow", me)["follows"] is False
-    assert "aren't following Anna" in bo.refuses(capsys, 4, "unfollow", "Anna")
-    bo.refuses(capsys, 2, "follow", bo.says(capsys, "id")["author"])
-    bo.refuses(capsys, 4, "follow", "Nobody")
-    bo.refuses(capsys, 2, "follow", "--list", "Anna")
+    assert bo.run_json(capsys, "unfollow", me)["follows"] is False
+    assert "aren't following Anna" in bo.run_failing(capsys, 4, "unfollow", "Anna")
+    bo.run_failing(capsys, 2, "follow", bo.run_json(capsys, "id")["author"])
+    bo.run_failing(capsys, 4, "follow", "Nobody")
+    bo.run_failing(capsys, 2, "follow", "--list", "Anna")
     # A full key may belong to an unknown author, whose chain is then listed as awaited.
     stranger = SigningKey(b"\x07" * 32).public.hex()
-    bo.says(capsys, "follow", stranger)
-    assert "awaited" in bo.shows(capsys, "follow")
+    bo.run_json(capsys, "follow", stranger)
+    assert "awaited" in bo.run_text(capsys, "follow")
 
 
 def test_peers_command_lists_the_other_node_after_joining(
     neighbours: Pair, capsys: Capture
 ) -> None:
     for one in neighbours:
-        peers = until(lambda one=one: one.says(capsys, "peers")["peers"])
+        peers = until(lambda one=one: one.run_json(capsys, "peers")["peers"])
         assert len(peers) == 1
-        assert peers[0]["peer_id"] in one.shows(capsys, "peers")
+        assert peers[0]["peer_id"] in one.run_text(capsys, "peers")
     anna, _ = neighbours
-    until(lambda: anna.says(capsys, "peers")["peers"][0]["name"] == "Bo")
+    until(lambda: anna.run_json(capsys, "peers")["peers"][0]["name"] == "Bo")
 
 
 def test_a_joined_peer_is_saved_as_a_bootstrap_address(neighbours: Pair) -> None:
@@ -181,58 +185,58 @@ def test_a_trade_runs_from_offer_to_receipt(neighbours: Pair, capsys: Capture) -
     quart = ["--amount", "a quart", "--measure", "us", "--price", "4EUR"]
     keeps = ["--best-before", "5 weeks", "--until", "4 weeks"]
     fluid = ["offer", "Brake fluid DOT 4", "--category", "fluids/brake-fluid"]
-    lot = anna.says(capsys, *fluid, *quart, *keeps)
+    lot = anna.run_json(capsys, *fluid, *quart, *keeps)
     assert lot["lot"]["amount"] == 946
     need = ["request", "Brake fluid", "--category", "fluids/brake-fluid", "--price", "3EUR"]
-    wish = bo.says(capsys, *need, "--amount", "473 ml")
+    wish = bo.run_json(capsys, *need, "--amount", "473 ml")
 
-    match = until(lambda: bo.says(capsys, "matches", wish["id"][:8])["matches"])[0]
+    match = until(lambda: bo.run_json(capsys, "matches", wish["id"][:8])["matches"])[0]
     assert match["offer"]["id"] == lot["id"]
     assert match["amount"] == 473
-    assert "to request it: passby trade propose" in bo.shows(capsys, "matches")
-    assert "Brake fluid DOT 4" in bo.shows(capsys, "book")
-    until(lambda: "473 ml" in anna.shows(capsys, "book", "--wanted", "--category", "fluids"))
+    assert "to request it: passby trade propose" in bo.run_text(capsys, "matches")
+    assert "Brake fluid DOT 4" in bo.run_text(capsys, "book")
+    until(lambda: "473 ml" in anna.run_text(capsys, "book", "--wanted", "--category", "fluids"))
 
-    trade = bo.says(capsys, "propose", lot["id"][:8], "--for", wish["id"][:8])
+    trade = bo.run_json(capsys, "propose", lot["id"][:8], "--for", wish["id"][:8])
     assert trade["state"] == "PROPOSED"
     mark = trade["id"][:8]
-    until(lambda: anna.says(capsys, "trade", "list")["trades"])
-    assert f"you: passby accept {mark}" in anna.shows(capsys, "trade", "list")
-    early = anna.refuses(capsys, 4, "handover", mark, "--code", "no such words yet")
+    until(lambda: anna.run_json(capsys, "trade", "list")["trades"])
+    assert f"you: passby accept {mark}" in anna.run_text(capsys, "trade", "list")
+    early = anna.run_failing(capsys, 4, "handover", mark, "--code", "no such words yet")
     assert f"Next: `passby accept {mark}" in early
-    assert "Waiting for Anna to accept" in bo.refuses(capsys, 4, "receive", mark)
-    anna.says(capsys, "accept", mark)
+    assert "Waiting for Anna to accept" in bo.run_failing(capsys, 4, "receive", mark)
+    anna.run_json(capsys, "accept", mark)
 
     def confirmed() -> Any:
-        found = bo.says(capsys, "trade", "show", mark)
+        found = bo.run_json(capsys, "trade", "show", mark)
         return found if found["code"] and found["legs"][0]["committed"] else None
 
     code = until(confirmed)["code"]
-    assert code in bo.shows(capsys, "trade", "show", mark)
-    until(lambda: anna.says(capsys, "trade", "show", mark)["legs"][0]["committed"])
-    wrong = anna.refuses(capsys, 4, "handover", mark, "--code", "zoo zoo zoo zoo")
+    assert code in bo.run_text(capsys, "trade", "show", mark)
+    until(lambda: anna.run_json(capsys, "trade", "show", mark)["legs"][0]["committed"])
+    wrong = anna.run_failing(capsys, 4, "handover", mark, "--code", "zoo zoo zoo zoo")
     assert wrong.strip()
-    anna.says(capsys, "handover", mark, "--code", f"  {code.upper()} ")
-    until(lambda: bo.says(capsys, "trade", "show", mark)["legs"][0]["handed_over"])
-    assert "already been handed over" in bo.refuses(capsys, 4, "cancel", mark)
-    assert "Only the payee" in bo.refuses(capsys, 4, "receive", mark, "--money")
-    bo.says(capsys, "receive", mark)
-    assert bo.says(capsys, "book", "--own", "--wanted")["lots"] == []
-    until(lambda: anna.says(capsys, "trade", "show", mark)["legs"][0]["received"])
-    assert anna.says(capsys, "receive", mark, "--money")["state"] == "SETTLED"
-    until(lambda: bo.says(capsys, "trade", "show", mark)["state"] == "SETTLED")
+    anna.run_json(capsys, "handover", mark, "--code", f"  {code.upper()} ")
+    until(lambda: bo.run_json(capsys, "trade", "show", mark)["legs"][0]["handed_over"])
+    assert "already been handed over" in bo.run_failing(capsys, 4, "cancel", mark)
+    assert "Only the payee" in bo.run_failing(capsys, 4, "receive", mark, "--money")
+    bo.run_json(capsys, "receive", mark)
+    assert bo.run_json(capsys, "book", "--own", "--wanted")["lots"] == []
+    until(lambda: anna.run_json(capsys, "trade", "show", mark)["legs"][0]["received"])
+    assert anna.run_json(capsys, "receive", mark, "--money")["state"] == "SETTLED"
+    until(lambda: bo.run_json(capsys, "trade", "show", mark)["state"] == "SETTLED")
 
-    (rest,) = anna.says(capsys, "book", "--own")["lots"]
+    (rest,) = anna.run_json(capsys, "book", "--own")["lots"]
     assert rest["remaining"] == 473
-    assert mark[:8] in anna.shows(capsys, "trade", "list", "--all")
-    assert "receive" not in anna.shows(capsys, "trade", "list")
+    assert mark[:8] in anna.run_text(capsys, "trade", "list", "--all")
+    assert "receive" not in anna.run_text(capsys, "trade", "list")
     for one in neighbours:
-        audit = one.says(capsys, "audit")
+        audit = one.run_json(capsys, "audit")
         # Anna's chain, Bo's, and the trade chain of the private purchase.
         assert (audit["exit"], audit["chains"], audit["trades"]) == (0, 3, 1)
         assert audit["findings"] == []
-        assert one.says(capsys, "audit", "--trade", mark, "--signatures")["exit"] == 0
-        assert "Clean" in one.shows(capsys, "audit", "--lot", lot["id"][:8])
+        assert one.run_json(capsys, "audit", "--trade", mark, "--signatures")["exit"] == 0
+        assert "Clean" in one.run_text(capsys, "audit", "--lot", lot["id"][:8])
 
 
 def test_status_counts_the_saved_searches_that_have_matching_offers(
@@ -240,11 +244,11 @@ def test_status_counts_the_saved_searches_that_have_matching_offers(
 ) -> None:
     anna, bo = neighbours
     wish = ["wish", "save", "Step ladder", "--category", "tools/step-ladder", "--price", "free"]
-    bo.says(capsys, *wish)
-    assert "1 alert\n" in bo.shows(capsys, "status")
-    anna.says(capsys, "give", "Step ladder", "--category", "tools/step-ladder")
-    until(lambda: bo.says(capsys, "status")["wishes_met"])
-    assert "1 alert, 1 with matching offers: passby alert list" in bo.shows(capsys, "status")
+    bo.run_json(capsys, *wish)
+    assert "1 alert\n" in bo.run_text(capsys, "status")
+    anna.run_json(capsys, "give", "Step ladder", "--category", "tools/step-ladder")
+    until(lambda: bo.run_json(capsys, "status")["wishes_met"])
+    assert "1 alert, 1 with matching offers: passby alert list" in bo.run_text(capsys, "status")
 
 
 def test_a_request_larger_than_any_one_offer_suggests_combining_offers(
@@ -253,13 +257,13 @@ def test_a_request_larger_than_any_one_offer_suggests_combining_offers(
     anna, bo = neighbours
     screws = ["Terrace screws", "--category", "tools/screws"]
     for amount in ("40 pieces", "60 pieces"):
-        anna.says(capsys, "give", *screws, "--amount", amount)
-    until(lambda: len(bo.says(capsys, "book", "--category", "tools/screws")["lots"]) == 2)
-    told = bo.shows(capsys, "request", *screws, "--amount", "100 pieces", "--price", "free")
+        anna.run_json(capsys, "give", *screws, "--amount", amount)
+    until(lambda: len(bo.run_json(capsys, "book", "--category", "tools/screws")["lots"]) == 2)
+    told = bo.run_text(capsys, "request", *screws, "--amount", "100 pieces", "--price", "free")
     (together,) = (line for line in told.splitlines() if line.startswith("Combined: "))
     assert "40 pc of " in together
     assert "60 pc of " in together
-    lots = bo.says(capsys, *together.partition("passby ")[2].split())["legs"]
+    lots = bo.run_json(capsys, *together.partition("passby ")[2].split())["legs"]
     assert sorted(leg["amount"] for leg in lots) == [40, 60]
 
 
@@ -268,10 +272,10 @@ def test_a_proposal_with_a_wrong_unit_or_for_an_own_or_unknown_listing_is_refuse
 ) -> None:
     anna, _ = running_nodes
     nuts = ["give", "Wheel nuts", "--category", "car/wheels", "--amount", "6 pieces"]
-    lot = anna.says(capsys, *nuts)["id"][:8]
-    assert "measured in" in anna.refuses(capsys, 2, "propose", lot, "--amount", "1 l")
-    assert anna.refuses(capsys, 4, "propose", lot)
-    assert anna.refuses(capsys, 4, "propose", "abcdef123456")
+    lot = anna.run_json(capsys, *nuts)["id"][:8]
+    assert "measured in" in anna.run_failing(capsys, 2, "propose", lot, "--amount", "1 l")
+    assert anna.run_failing(capsys, 4, "propose", lot)
+    assert anna.run_failing(capsys, 4, "propose", "abcdef123456")
 
 
 @pytest.mark.parametrize(
@@ -294,35 +298,37 @@ def test_a_proposal_with_a_wrong_unit_or_for_an_own_or_unknown_listing_is_refuse
 def test_a_malformed_or_unknown_id_is_refused(
     running_nodes: Pair, capsys: Capture, code: int, words: str
 ) -> None:
-    assert running_nodes[0].refuses(capsys, code, *words.split())
+    assert running_nodes[0].run_failing(capsys, code, *words.split())
 
 
 def test_ledger_log_filters_entries_by_author_name(neighbours: Pair, capsys: Capture) -> None:
     anna, bo = neighbours
-    until(lambda: "Bo " in anna.shows(capsys, "ledger", "heads"))
-    entries = anna.says(capsys, "ledger", "log", "--author", "bo", "--limit", "2")
-    assert {entry["author"] for entry in entries} == {bo.says(capsys, "id")["author"]}
-    assert "Could not find anyone" in anna.refuses(capsys, 4, "ledger", "log", "--author", "Nobody")
+    until(lambda: "Bo " in anna.run_text(capsys, "ledger", "heads"))
+    entries = anna.run_json(capsys, "ledger", "log", "--author", "bo", "--limit", "2")
+    assert {entry["author"] for entry in entries} == {bo.run_json(capsys, "id")["author"]}
+    assert "Could not find anyone" in anna.run_failing(
+        capsys, 4, "ledger", "log", "--author", "Nobody"
+    )
 
 
 def test_the_ledger_can_be_inspected_and_exported(
     running_nodes: Pair, capsys: Capture, tmp_path: Path
 ) -> None:
     anna, _ = running_nodes
-    anna.says(capsys, "give", "Garden chairs", "--category", "home")
-    entries = anna.says(capsys, "ledger", "log")
+    anna.run_json(capsys, "give", "Garden chairs", "--category", "home")
+    entries = anna.run_json(capsys, "ledger", "log")
     assert entries[0]["payload"]["name"] == "Garden chairs"
     assert entries[-1]["type_name"] == "genesis"
-    shown = anna.says(capsys, "ledger", "show", entries[0]["id"][:10])
+    shown = anna.run_json(capsys, "ledger", "show", entries[0]["id"][:10])
     assert shown["id"] == entries[0]["id"]
-    assert "payload.name" in anna.shows(capsys, "ledger", "show", entries[0]["id"])
-    assert "Anna" in anna.shows(capsys, "ledger", "heads")
+    assert "payload.name" in anna.run_text(capsys, "ledger", "show", entries[0]["id"])
+    assert "Anna" in anna.run_text(capsys, "ledger", "heads")
     file = tmp_path / "chains.ndjson"
-    told = anna.says(capsys, "ledger", "export", "--out", str(file))
+    told = anna.run_json(capsys, "ledger", "export", "--out", str(file))
     records = [json.loads(line)["record"] for line in file.read_text().splitlines()]
     assert told["records"] == len(records) >= len(entries)
     assert shown["raw"] in "".join(records)
-    again = [json.loads(line) for line in anna.shows(capsys, "ledger", "export").splitlines()]
+    again = [json.loads(line) for line in anna.run_text(capsys, "ledger", "export").splitlines()]
     assert set(records) <= {line["record"] for line in again}
     (chairs,) = (line for line in again if line["id"] == shown["id"])
     assert chairs["payload"]["name"] == "Garden chairs"
@@ -337,12 +343,12 @@ def test_a_csv_import_publishes_valid_rows_and_reports_invalid_ones(
     rows[6] = "Wrong unit,4006381333931,5 furlongs"
     rows[9] = "Sold out,4006381333931,0 ml"
     table.write_text("title,code,amount\n" + "\n".join(rows) + "\n")
-    before = len(anna.says(capsys, "book", "--own", "--limit", "1000")["lots"])
+    before = len(anna.run_json(capsys, "book", "--own", "--limit", "1000")["lots"])
     mapped = ["--map", "name=title", "--map", "gtin=code", "--set", "price=1EUR"]
-    *bad, summary = anna.says(capsys, "import", str(table), *mapped)
+    *bad, summary = anna.run_json(capsys, "import", str(table), *mapped)
     assert [row["line"] for row in bad] == [8]
     assert (summary["taken"], summary["gone"], summary["left_out"]) == (1198, 1, 1)
-    assert before < len(anna.says(capsys, "book", "--own", "--limit", "1000")["lots"])
+    assert before < len(anna.run_json(capsys, "book", "--own", "--limit", "1000")["lots"])
 
 
 def test_reimporting_a_file_with_relative_dates_creates_no_new_listings(
@@ -354,12 +360,12 @@ def test_reimporting_a_file_with_relative_dates_creates_no_new_listings(
     a_day_ago = time.time() - 86_400
     os.utime(table, (a_day_ago, a_day_ago))
     command = ["import", str(table), "--set", "category=food/brewing"]
-    assert anna.says(capsys, *command, "--until", "2 days")["taken"] == 2
-    lots = anna.says(capsys, "book", "--category", "food/brewing")["lots"]
+    assert anna.run_json(capsys, *command, "--until", "2 days")["taken"] == 2
+    lots = anna.run_json(capsys, "book", "--category", "food/brewing")["lots"]
     days = {lot["name"]: round((lot["best_before_ms"] / 1000 - a_day_ago) / 86_400) for lot in lots}
     assert days == {"Malt": 35, "Hops": 3}
-    assert anna.says(capsys, *command)["same"] == 2
-    assert anna.says(capsys, "book", "--category", "food/brewing")["lots"] == lots
+    assert anna.run_json(capsys, *command)["same"] == 2
+    assert anna.run_json(capsys, "book", "--category", "food/brewing")["lots"] == lots
 
 
 def test_a_relative_date_in_an_import_option_counts_from_now_not_from_the_files_date(
@@ -372,12 +378,12 @@ def test_a_relative_date_in_an_import_option_counts_from_now_not_from_the_files_
     os.utime(table, (three_days_ago, three_days_ago))
     typed = ["category=food/yeast", "best_before=2 days", "until=1 day", "window=18:00-20:00"]
     command = ["import", str(table), *(part for pair in typed for part in ("--set", pair))]
-    assert anna.says(capsys, *command)["taken"] == 1
+    assert anna.run_json(capsys, *command)["taken"] == 1
 
 
 def test_doctor_includes_the_daemons_checks(neighbours: Pair, capsys: Capture) -> None:
     anna, _ = neighbours
-    told = anna.says(capsys, "doctor")
+    told = anna.run_json(capsys, "doctor")
     names = {check["name"] for check in told["checks"]}
     assert told["ok"]
     assert {"home", "keys", "database", "daemon", "own chain", "peers"} <= names
@@ -385,7 +391,9 @@ def test_doctor_includes_the_daemons_checks(neighbours: Pair, capsys: Capture) -
 
 def test_doctor_can_accept_the_system_clock(running_nodes: Pair, capsys: Capture) -> None:
     anna, _ = running_nodes
-    assert "will sign with this computer's time" in anna.shows(capsys, "doctor", "--accept-clock")
+    assert "will sign with this computer's time" in anna.run_text(
+        capsys, "doctor", "--accept-clock"
+    )
     assert anna.code("doctor", "--accept-clock", "--mend") == 2
 
 
@@ -410,10 +418,10 @@ def test_a_blocked_subnet_survives_a_restart_and_is_included_in_a_backup(
     anna = Neighbour(tmp_path / "a", "Anna", "52.375,4.884")
     try:
         assert anna.up()[0] == 0
-        anna.says(capsys, "block", "203.0.113.0/24")
+        anna.run_json(capsys, "block", "203.0.113.0/24")
         anna.down()
         assert anna.up()[0] == 0
-        (block,) = anna.says(capsys, "block", "--list")["blocked"]
+        (block,) = anna.run_json(capsys, "block", "--list")["blocked"]
         assert block["value"] == "203.0.113.0/24"
     finally:
         anna.down()
@@ -433,9 +441,11 @@ def test_a_peer_is_remembered_across_restarts_and_reported_if_unreachable(
         for one in (anna, bo):
             assert one.up()[0] == 0
         # The link is pasted together with the message around it.
-        assert bo.code("join", "Hi,", f"join me: {anna.says(capsys, 'invite')['link']}. Bye") == 0
-        there = anna.says(capsys, "id")
-        until(lambda: all(one["name"] for one in bo.says(capsys, "peers")["peers"]))
+        assert (
+            bo.code("join", "Hi,", f"join me: {anna.run_json(capsys, 'invite')['link']}. Bye") == 0
+        )
+        there = anna.run_json(capsys, "id")
+        until(lambda: all(one["name"] for one in bo.run_json(capsys, "peers")["peers"]))
         bo.down()
         known = KnownPeers(Home.open(bo.path).known_path).get(there["peer_id"])
         assert known is not None
@@ -443,7 +453,7 @@ def test_a_peer_is_remembered_across_restarts_and_reported_if_unreachable(
 
         anna.down()
         assert bo.up()[0] == 0
-        said = until(lambda: "Unreachable for" in (found := bo.shows(capsys, "peers")) and found)
+        said = until(lambda: "Unreachable for" in (found := bo.run_text(capsys, "peers")) and found)
         assert "To invite a neighbour: " in said
         assert "Their computers may be off" in said
     finally:
@@ -464,14 +474,14 @@ def test_a_request_to_an_offline_seller_shows_the_response_deadline(
     try:
         for one in (anna, bo):
             assert one.up()[0] == 0
-        assert bo.code("join", anna.says(capsys, "invite")["link"]) == 0
+        assert bo.code("join", anna.run_json(capsys, "invite")["link"]) == 0
         jars = ["give", "Jars", "--category", "jars", "--amount", "9 pieces"]
-        lot = anna.says(capsys, *jars)["id"][:8]
-        until(lambda: lot in bo.shows(capsys, "book"))
-        until(lambda: any(peer["author"] for peer in bo.says(capsys, "peers")["peers"]))
+        lot = anna.run_json(capsys, *jars)["id"][:8]
+        until(lambda: lot in bo.run_text(capsys, "book"))
+        until(lambda: any(peer["author"] for peer in bo.run_json(capsys, "peers")["peers"]))
         assert propose_stderr("--amount", "1 piece") == _trade_visibility.notice("private") + "\n"
         anna.down()
-        until(lambda: not bo.says(capsys, "peers")["peers"])
+        until(lambda: not bo.run_json(capsys, "peers")["peers"])
         told = propose_stderr("--amount", "1 piece")
         assert "Anna can respond until" in told
         assert (
@@ -490,7 +500,7 @@ def test_down_stops_the_daemon_and_unlocks_the_data_directory(
     up = json.loads(one.up()[1])
     assert up["log"] == str(one.path / "log")
     assert Home.open(one.path).daemon_pid() == up["pid"]
-    assert one.says(capsys, "down") == {"stopped": True, "pid": up["pid"]}
+    assert one.run_json(capsys, "down") == {"stopped": True, "pid": up["pid"]}
     assert Home.open(one.path).daemon_pid() is None
-    assert "passby up" in one.refuses(capsys, 3, "status")
-    assert "passby up" in one.refuses(capsys, 3, "down")
+    assert "passby up" in one.run_failing(capsys, 3, "status")
+    assert "passby up" in one.run_failing(capsys, 3, "down")

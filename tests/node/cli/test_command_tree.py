@@ -10,7 +10,7 @@ from pathlib import Path
 
 import click
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, told
+from tests.node.cli.neighbours import Capture, Pair, cli_output, run_in_terminal, wait_for_listing
 
 from passby.node.cli import COMMANDS, UNLISTED, run
 from passby.node.cli.command_lookup import VIEWS, direct_command, load_command, walk
@@ -154,15 +154,15 @@ def test_documented_subcommands_accept_free_text_and_preview_edits(
     pair: Pair, capsys: Capture
 ) -> None:
     anna, bo = pair
-    told(anna, capsys, "list my bike for 20 euro")
-    (listing,) = anna.says(capsys, "listing", "list")["lots"]
-    assert anna.says(capsys, "listing", "show", listing["entry"][:8])["name"] == "bike"
-    assert "[Y/n]" in at_terminal(anna, "listing edit bike 15 euro", "y")
-    assert "15.00" in told(anna, capsys, "listing list")
-    finds(bo, capsys, "bike")
-    assert "bike" in told(bo, capsys, "search bike")
-    told(bo, capsys, "alert add kayak")
-    told(bo, capsys, "alert me when somebody offers a ladder")
-    assert len(bo.says(capsys, "alert")["wishes"]) == 2
-    told(anna, capsys, "listing remove bike")
-    assert anna.says(capsys, "listing", "list")["lots"] == []
+    cli_output(anna, capsys, "list my bike for 20 euro")
+    (listing,) = anna.run_json(capsys, "listing", "list")["lots"]
+    assert anna.run_json(capsys, "listing", "show", listing["entry"][:8])["name"] == "bike"
+    assert "[Y/n]" in run_in_terminal(anna, "listing edit bike 15 euro", "y")
+    assert "15.00" in cli_output(anna, capsys, "listing list")
+    wait_for_listing(bo, capsys, "bike")
+    assert "bike" in cli_output(bo, capsys, "search bike")
+    cli_output(bo, capsys, "alert add kayak")
+    cli_output(bo, capsys, "alert me when somebody offers a ladder")
+    assert len(bo.run_json(capsys, "alert")["wishes"]) == 2
+    cli_output(anna, capsys, "listing remove bike")
+    assert anna.run_json(capsys, "listing", "list")["lots"] == []

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, refused, told
+from tests.node.cli.neighbours import Capture, Pair, cli_error_lines, cli_output
 
 pytestmark = pytest.mark.e2e
 
@@ -14,23 +14,23 @@ def test_a_listings_condition_grade_can_be_published_searched_for_and_edited(
     anna, _ = pair
 
     def is_found(options: str) -> bool:
-        return "Tent" in told(anna, capsys, f"search --own {options}")
+        return "Tent" in cli_output(anna, capsys, f"search --own {options}")
 
-    told(anna, capsys, "offer --title Tent --price 40EUR --condition like-new")
-    (lot,) = anna.says(capsys, "search", "--own", "--condition", "like-new")["lots"]
+    cli_output(anna, capsys, "offer --title Tent --price 40EUR --condition like-new")
+    (lot,) = anna.run_json(capsys, "search", "--own", "--condition", "like-new")["lots"]
     assert (lot["condition"], lot["grade"]) == ("used", "like_new")
-    assert "like-new" in told(anna, capsys, f"listing show {lot['id']}")
+    assert "like-new" in cli_output(anna, capsys, f"listing show {lot['id']}")
     assert is_found("--condition used")
     assert is_found("--condition new --condition like-new")
     assert not is_found("--condition good")
     assert not is_found("--condition like-new --only free")
 
     for condition, other in (("good", "like-new"), ("used", "good"), ("new", "used")):
-        told(anna, capsys, f"listing edit {lot['id']} --condition {condition}")
+        cli_output(anna, capsys, f"listing edit {lot['id']} --condition {condition}")
         assert is_found(f"--condition {condition}")
         assert not is_found(f"--condition {other}")
 
 
 def test_a_wanted_listing_cannot_have_a_condition_grade(pair: Pair, capsys: Capture) -> None:
-    error = refused(pair[0], capsys, "request --title Kayak --condition good")
+    error = cli_error_lines(pair[0], capsys, "request --title Kayak --condition good")
     assert "Only an offer of a used item can have a grade." in error[0]

@@ -64,14 +64,14 @@ def paste(line: str) -> str:
 
 
 def names(node: Neighbour, capsys: Capture, *options: str) -> set[str]:
-    return {lot["name"] for lot in node.says(capsys, "book", "--own", *options)["lots"]}
+    return {lot["name"] for lot in node.run_json(capsys, "book", "--own", *options)["lots"]}
 
 
 def test_the_command_suggested_after_publishing_an_offer_works_when_pasted(
     ann: Neighbour, capsys: Capture
 ) -> None:
     assert "10.00 EUR" in paste(hints(ann, capsys, "offer", "Lamp", "--price", "10EUR")[0])
-    assert ann.says(capsys, "find", "Lamp", "--own")["lots"][0]["total_minor"] == 1000
+    assert ann.run_json(capsys, "find", "Lamp", "--own")["lots"][0]["total_minor"] == 1000
 
 
 def test_the_details_command_printed_by_sell_works_when_pasted_into_a_shell(ann: Neighbour) -> None:
@@ -114,14 +114,14 @@ def test_import_export_and_watch_accept_file_names_that_are_not_utf_8(
     folder.mkdir()
     table = folder / f"{LATIN_1}.csv"
     table.write_text("name,amount,price\nSoap,2,1EUR\n")
-    ann.says(capsys, "import", str(table), "--yes")
+    ann.run_json(capsys, "import", str(table), "--yes")
     assert "Soap" in names(ann, capsys)
-    assert ann.says(capsys, "thing", "import", str(table))["things"]
-    ann.says(capsys, "export", "everything", str(folder / f"{LATIN_1}.zip"))
+    assert ann.run_json(capsys, "thing", "import", str(table))["things"]
+    ann.run_json(capsys, "export", "everything", str(folder / f"{LATIN_1}.zip"))
     with zipfile.ZipFile(folder / f"{LATIN_1}.zip") as archive:
         assert archive.testzip() is None
     table.write_text("name,amount,price\nSoap,2,1EUR\nBrush,1,2EUR\n")
-    ann.says(capsys, "watch", str(folder), "--yes")
+    ann.run_json(capsys, "watch", str(folder), "--yes")
     until(lambda: "Brush" in names(ann, capsys))
 
 
@@ -129,10 +129,10 @@ def test_import_export_and_watch_accept_file_names_that_are_not_utf_8(
     "line", ["sell {} for 3 euro", "I need {}", "find {}", "offer jam --text {}", "name {}"]
 )
 def test_undecodable_text_is_refused(ann: Neighbour, capsys: Capture, line: str) -> None:
-    assert '"Vorr\\xe4te" is not valid' in ann.refuses(capsys, 2, *line.format(LATIN_1).split())
+    assert '"Vorr\\xe4te" is not valid' in ann.run_failing(capsys, 2, *line.format(LATIN_1).split())
 
 
 @pytest.mark.parametrize("command", ["sell", "find", "thing add", "rule add", "route add", "read"])
 def test_overlong_text_is_refused(ann: Neighbour, capsys: Capture, command: str) -> None:
     text = ["oak"] * FREE_TEXT_MAX
-    assert "too long" in ann.refuses(capsys, 2, *command.split(), *text)
+    assert "too long" in ann.run_failing(capsys, 2, *command.split(), *text)

@@ -68,29 +68,29 @@ def test_a_household_lists_finds_and_buys_in_its_own_currency_and_units(
         sentence = (
             f"sell {sale.amount} of {sale.name}, {sale.price}, best before {sale.best_before}"
         )
-        offer = seller.says(capsys, *sentence.split())
+        offer = seller.run_json(capsys, *sentence.split())
         assert abs(offer["lot"]["best_before_ms"] - _MARCH_4_2099_MS) < 2 * _DAY_MS
 
-        until(lambda: buyer.says(capsys, "find", sale.name)["lots"])
-        found = buyer.shows(capsys, "find", sale.name)
+        until(lambda: buyer.run_json(capsys, "find", sale.name)["lots"])
+        found = buyer.run_text(capsys, "find", sale.name)
         assert re.search(sale.listed, found), found
         assert re.search(sale.distance, found), found
 
-        trade = buyer.says(capsys, *f"buy {sale.wanted} of {sale.name} --yes".split())["id"][:8]
-        until(lambda: seller.says(capsys, "trade", "list")["trades"])
-        seller.says(capsys, "accept", trade)
-        until(lambda: seller.says(capsys, "trade", "show", trade)["legs"][0]["committed"])
-        code = until(lambda: buyer.says(capsys, "trade", "show", trade)["code"])
-        seller.says(capsys, "handover", trade, "--code", code)
-        until(lambda: buyer.says(capsys, "trade", "show", trade)["legs"][0]["handed_over"])
-        buyer.says(capsys, "receive", trade)
-        until(lambda: seller.says(capsys, "trade", "show", trade)["legs"][0]["received"])
-        assert seller.says(capsys, "receive", trade, "--money")["state"] == "SETTLED"
+        trade = buyer.run_json(capsys, *f"buy {sale.wanted} of {sale.name} --yes".split())["id"][:8]
+        until(lambda: seller.run_json(capsys, "trade", "list")["trades"])
+        seller.run_json(capsys, "accept", trade)
+        until(lambda: seller.run_json(capsys, "trade", "show", trade)["legs"][0]["committed"])
+        code = until(lambda: buyer.run_json(capsys, "trade", "show", trade)["code"])
+        seller.run_json(capsys, "handover", trade, "--code", code)
+        until(lambda: buyer.run_json(capsys, "trade", "show", trade)["legs"][0]["handed_over"])
+        buyer.run_json(capsys, "receive", trade)
+        until(lambda: seller.run_json(capsys, "trade", "show", trade)["legs"][0]["received"])
+        assert seller.run_json(capsys, "receive", trade, "--money")["state"] == "SETTLED"
 
         for household in (seller, buyer):
-            (leg,) = household.says(capsys, "trade", "show", trade)["legs"]
+            (leg,) = household.run_json(capsys, "trade", "show", trade)["legs"]
             assert (leg["total_minor"], leg["currency"]) == sale.total
-            shown = household.shows(capsys, "trade", "show", trade)
+            shown = household.run_text(capsys, "trade", "show", trade)
             assert all(text in shown for text in sale.shown), shown
     finally:
         seller.down()

@@ -8,7 +8,7 @@ from unittest import mock
 import click
 import pytest
 from tests.node.cli.neighbours import Pair
-from tests.node.cli.read_property import typed
+from tests.node.cli.read_property import run_and_record
 
 from passby.node.cli.framework import Session
 
@@ -16,14 +16,14 @@ pytestmark = pytest.mark.e2e
 
 
 def published(home, *words: str) -> dict:
-    code, output, changes = typed(home, *words)
+    code, output, changes = run_and_record(home, *words)
     assert code == 0, output
     return changes[0][1]["lots"][0]
 
 
 def answers(home, line: str) -> list[list[str]]:
     """Assert that an ambiguous command is refused, and return the alternatives that it prints."""
-    code, output, changes = typed(home, *shlex.split(line))
+    code, output, changes = run_and_record(home, *shlex.split(line))
     assert (code, changes) == (2, []), output
     lines = [shlex.split(one, comments=True) for one in output.splitlines()[1:] if "passby " in one]
     return [words[1 : words.index("--home") if "--home" in words else None] for words in lines]
@@ -96,6 +96,8 @@ def test_a_listing_typed_with_options_is_published_without_a_loan_or_quantity_pr
 def test_a_minimum_quantity_in_free_text_is_refused_with_a_hint_at_the_minimum_option(
     pair: Pair, clause: str
 ) -> None:
-    code, output, changes = typed(pair[0], "sell", f"15kg rye flour 1.20/kg, {clause}", "--yes")
+    code, output, changes = run_and_record(
+        pair[0], "sell", f"15kg rye flour 1.20/kg, {clause}", "--yes"
+    )
     assert (code, changes) == (2, []), output
     assert "--minimum" in output

@@ -64,32 +64,32 @@ def test_each_side_is_notified_exactly_once_even_across_a_restart(
     two: tuple[RecordingNode, RecordingNode], capsys: Capture
 ) -> None:
     anna, bo = two
-    ladder = anna.says(capsys, *LADDER)["id"]
-    until(lambda: bo.says(capsys, "book")["lots"])
-    bo.says(capsys, "ask", "ladder", "How wide is it?")
+    ladder = anna.run_json(capsys, *LADDER)["id"]
+    until(lambda: bo.run_json(capsys, "book")["lots"])
+    bo.run_json(capsys, "ask", "ladder", "How wide is it?")
     anna.wait_for_notification("message", "Message from Bo about “Ladder”: How wide is it?")
-    anna.says(capsys, "edit", ladder, "--price", "8EUR")
+    anna.run_json(capsys, "edit", ladder, "--price", "8EUR")
     bo.wait_for_notification("changed", "Price drop: “Ladder” is now €8 (was €10).")
     # Anna's node is off during Bo's request. She is notified later, without duplicates.
     anna.down()
-    trade = bo.says(capsys, "propose", ladder)["id"]
+    trade = bo.run_json(capsys, "propose", ladder)["id"]
     assert anna.up()[0] == 0
     join(anna, bo)
     anna.wait_for_notification("ask", "Bo requested “Ladder”. Total: €8.")
     assert [one["kind"] for one in anna.notifications()] == ["message", "ask"]
-    news = anna.says(capsys, "news")
+    news = anna.run_json(capsys, "news")
     assert [one["id"] for one in news["your_turn"]] == [trade]
     assert [one["kind"] for one in news["notices"] if one["new"]] == ["ask", "message"]
-    assert anna.says(capsys, "news")["new"] == 0
-    anna.says(capsys, "accept", trade)
+    assert anna.run_json(capsys, "news")["new"] == 0
+    anna.run_json(capsys, "accept", trade)
     bo.wait_for_notification(
         "yes", "Anna accepted your request. “Ladder” is reserved for you. Total: €8."
     )
-    assert "Ladder, Bo, to hand over" in anna.shows(capsys, "news")
+    assert "Ladder, Bo, to hand over" in anna.run_text(capsys, "news")
     # A failing notification command is reported and blocks nothing.
-    anna.says(capsys, "config", "set", "notify_command", "/no/such/program")
+    anna.run_json(capsys, "config", "set", "notify_command", "/no/such/program")
     assert anna.code("notify", "test") == 1
     checks = anna.json_output(capsys, "doctor")["checks"]
     assert "Could not run" in next(one["detail"] for one in checks if one["name"] == "notices")
-    anna.says(capsys, "notify", "off")
-    assert anna.says(capsys, "notify", "status")["ways"] == []
+    anna.run_json(capsys, "notify", "off")
+    assert anna.run_json(capsys, "notify", "status")["ways"] == []

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from tests.node.cli.neighbours import Pair
-from tests.node.cli.read_property import check_all, corpus, is_same, typed
+from tests.node.cli.read_property import check_all, corpus, is_same, run_and_record
 
 from passby.node.cli.listing_preview import listing_arguments
 
@@ -46,8 +46,11 @@ def test_the_command_printed_by_dev_read_publishes_the_same_listing_as_the_sente
     pair: Pair, sentence: str
 ) -> None:
     anna = pair[0]
-    line = shlex.split(typed(anna, "read", *sentence.split())[1].splitlines()[-1])
-    by_options, by_sentence = typed(anna, *line[1:]), typed(anna, *sentence.split())
+    line = shlex.split(run_and_record(anna, "read", *sentence.split())[1].splitlines()[-1])
+    by_options, by_sentence = (
+        run_and_record(anna, *line[1:]),
+        run_and_record(anna, *sentence.split()),
+    )
     assert by_options[0] == by_sentence[0] == 0, by_options[1]
     bodies = [[body for _, body, _ in changes] for _, _, changes in (by_options, by_sentence)]
     assert is_same(*bodies), bodies
@@ -55,11 +58,11 @@ def test_the_command_printed_by_dev_read_publishes_the_same_listing_as_the_sente
 
 def test_the_command_suggested_for_an_unparsed_word_works_when_pasted(pair: Pair) -> None:
     anna = pair[0]
-    code, output, changes = typed(anna, *["sell", "firewood", "6", "euro,", "biweekly"])
+    code, output, changes = run_and_record(anna, *["sell", "firewood", "6", "euro,", "biweekly"])
     assert (code, changes) == (2, [])
     assert "“biweekly”" in output
     assert "--every" in output
-    code, _, [(_, body, _)] = typed(anna, *shlex.split(output.splitlines()[-1])[1:])
+    code, _, [(_, body, _)] = run_and_record(anna, *shlex.split(output.splitlines()[-1])[1:])
     assert (code, body["lots"][0]["name"], body["lots"][0]["text"]) == (
         0,
         "firewood",
@@ -69,9 +72,9 @@ def test_the_command_suggested_for_an_unparsed_word_works_when_pasted(pair: Pair
 
 def test_dev_read_does_not_execute_sentences_that_rename_stop_or_leave_the_node(pair: Pair) -> None:
     for sentence in ("call me Annie", "stop", "I want to leave"):
-        code, output, changes = typed(pair[0], "read", *sentence.split())
+        code, output, changes = run_and_record(pair[0], "read", *sentence.split())
         assert (code, changes) == (0, []), output
-    assert '"Anna"' in typed(pair[0], "status", "--json")[1]
+    assert '"Anna"' in run_and_record(pair[0], "status", "--json")[1]
 
 
 def test_a_listing_converted_back_to_command_line_options_publishes_the_same_listing(
@@ -81,17 +84,17 @@ def test_a_listing_converted_back_to_command_line_options_publishes_the_same_lis
         "offer 5 kg pears 2 euro per kg --minimum 1kg --step 500g --brand Acme --condition used"
         " --radius 2km --per-day 2kg --pay cash"
     )
-    lot = typed(pair[0], *line.split())[2][0][1]["lots"][0]
-    assert is_same(typed(pair[0], *listing_arguments(lot))[2][0][1]["lots"][0], lot)
+    lot = run_and_record(pair[0], *line.split())[2][0][1]["lots"][0]
+    assert is_same(run_and_record(pair[0], *listing_arguments(lot))[2][0][1]["lots"][0], lot)
 
 
 def test_the_read_command_previews_every_price_that_a_bulk_edit_would_change(pair: Pair) -> None:
     anna = pair[0]
     for name in ("anvil", "bellows"):
         assert anna.code("offer", "--title", name, "--price", "10EUR") == 0
-    output = typed(anna, "read", "make", "everything", "10%", "cheaper")[1]
+    output = run_and_record(anna, "read", "make", "everything", "10%", "cheaper")[1]
     assert all(word in output for word in ("anvil", "bellows", "9.00"))
 
 
 def test_an_empty_sentence_is_a_usage_error(pair: Pair) -> None:
-    assert typed(pair[0], "read", "")[0] == 2
+    assert run_and_record(pair[0], "read", "")[0] == 2

@@ -5,7 +5,7 @@ from __future__ import annotations
 from fractions import Fraction
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, at_terminal, refused, told
+from tests.node.cli.neighbours import Capture, Pair, cli_error_lines, cli_output, run_in_terminal
 from tests.polling import until, wait_for_chain
 
 from passby.node.cli.reprice import names_all, percent_of, scaled_price
@@ -58,19 +58,20 @@ def test_changing_all_prices_by_a_percentage_needs_only_one_confirmation(
 ) -> None:
     anna, bo = pair
     for line in ("offer lamp 20 euro", "offer stool 5 euro", "give vase", "pause stool"):
-        told(anna, capsys, line)
-    assert "except" in refused(anna, capsys, "edit all prices up 10% except lamp")[0]
-    shown = at_terminal(anna, "edit all prices up 10%", "y")
+        cli_output(anna, capsys, line)
+    assert "except" in cli_error_lines(anna, capsys, "edit all prices up 10% except lamp")[0]
+    shown = run_in_terminal(anna, "edit all prices up 10%", "y")
     assert shown.count("[y/N]") == 1
     assert "Changed the price of 2 offers" in shown
     wait_for_chain(anna, bo)
-    until(lambda: not bo.says(capsys, "book", "stool")["lots"])
-    told(anna, capsys, "edit --all --percent -50")
-    told(anna, capsys, "edit lamp up 100%")
-    told(anna, capsys, "resume stool")
+    until(lambda: not bo.run_json(capsys, "book", "stool")["lots"])
+    cli_output(anna, capsys, "edit --all --percent -50")
+    cli_output(anna, capsys, "edit lamp up 100%")
+    cli_output(anna, capsys, "resume stool")
     expected = {"lamp": 2200, "stool": 275, "vase": 0}
     until(
         lambda: (
-            {lot["name"]: lot["total_minor"] for lot in bo.says(capsys, "book")["lots"]} == expected
+            {lot["name"]: lot["total_minor"] for lot in bo.run_json(capsys, "book")["lots"]}
+            == expected
         )
     )

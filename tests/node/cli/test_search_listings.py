@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, finds, refused, told
+from tests.node.cli.neighbours import Capture, Pair, cli_error_lines, cli_output, wait_for_listing
 
 from passby.node.cli.render_lots import price_of
 
@@ -14,18 +14,18 @@ def test_listing_show_accepts_a_title_and_search_reports_its_radius_and_truncati
 ) -> None:
     anna, bo = pair
     for title in ("ladder", "kettle"):
-        lot_id = anna.says(capsys, "offer", "--title", title, "--price", "5EUR")["id"]
-    finds(bo, capsys, "kettle")
-    assert bo.says(capsys, "listing", "show", "kettle")["id"] == lot_id
-    assert told(bo, capsys, "listing show kettle").startswith("kettle, from Anna")
-    assert "kayak" in refused(bo, capsys, "listing show kayak")[0]
+        lot_id = anna.run_json(capsys, "offer", "--title", title, "--price", "5EUR")["id"]
+    wait_for_listing(bo, capsys, "kettle")
+    assert bo.run_json(capsys, "listing", "show", "kettle")["id"] == lot_id
+    assert cli_output(bo, capsys, "listing show kettle").startswith("kettle, from Anna")
+    assert "kayak" in cli_error_lines(bo, capsys, "listing show kayak")[0]
 
-    assert "within 3.0 km" in told(bo, capsys, "search kayak")
-    assert "within 12.0 km. To look further, add --radius 24km" in told(
+    assert "within 3.0 km" in cli_output(bo, capsys, "search kayak")
+    assert "within 12.0 km. To look further, add --radius 24km" in cli_output(
         bo, capsys, "search kayak --radius 12km"
     )
-    assert bo.says(capsys, "search", "-n", "1")["has_more"] is True
-    assert "has_more" not in bo.says(capsys, "search", "-n", "2")
+    assert bo.run_json(capsys, "search", "-n", "1")["has_more"] is True
+    assert "has_more" not in bo.run_json(capsys, "search", "-n", "2")
 
 
 def test_the_price_of_a_swap_listing_shows_the_goods_wanted_in_exchange() -> None:

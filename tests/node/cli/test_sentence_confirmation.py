@@ -6,7 +6,14 @@ import io
 from collections.abc import Iterator
 
 import pytest
-from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, joined, told
+from tests.node.cli.neighbours import (
+    Capture,
+    Pair,
+    cli_output,
+    connected_pair,
+    run_in_terminal,
+    wait_for_listing,
+)
 from tests.polling import until
 
 from passby.node.cli import run
@@ -17,7 +24,7 @@ pytestmark = pytest.mark.e2e
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
-    with joined(tmp_path_factory.mktemp("p"), "Ida", "Tom") as both:
+    with connected_pair(tmp_path_factory.mktemp("p"), "Ida", "Tom") as both:
         yield both
 
 
@@ -33,9 +40,9 @@ def confirm(capsys: Capture, monkeypatch: pytest.MonkeyPatch):
             return run([*line.split(), "--home", str(who.path)]), capsys.readouterr().out
 
     def sent(who) -> tuple[int, list[str]]:
-        threads = who.says(capsys, "messages")["threads"]
+        threads = who.run_json(capsys, "messages")["threads"]
         own = [one["last"]["id"] for one in threads if one["last"]["state"] != "in"]
-        return who.says(capsys, "status")["head"], own
+        return who.run_json(capsys, "status")["head"], own
 
     def decline_then_confirm(who, line: str, *shown: str) -> None:
         before = sent(who)
@@ -56,7 +63,7 @@ def test_each_trade_step_is_previewed_with_item_person_and_amount(
     ida, tom = pair
 
     def leg(who):
-        return who.says(capsys, "trade", "show", "honey")["legs"][0]
+        return who.run_json(capsys, "trade", "show", "honey")["legs"][0]
 
     confirm(
         ida,
@@ -65,22 +72,22 @@ def test_each_trade_step_is_previewed_with_item_person_and_amount(
     )
     dearer = "the honey costs 5 euro now, the bees had a bad year"
     confirm(ida, dearer, "Not used: the bees had a bad year title honey price 4.00 EUR each")
-    finds(tom, capsys, "honey")
-    until(lambda: "5.00 EUR" in told(tom, capsys, "book honey"))
+    wait_for_listing(tom, capsys, "honey")
+    until(lambda: "5.00 EUR" in cli_output(tom, capsys, "book honey"))
     confirm(tom, "is the honey runny?", "to Ida about honey message is the honey runny?")
     confirm(tom, "I would like two jars of honey", "amount 2 pc total 10.00 EUR")
-    until(lambda: "honey" in told(ida, capsys, "trades"))
+    until(lambda: "honey" in cli_output(ida, capsys, "trades"))
     confirm(ida, "Tom can have the honey", "item 2 pc honey with Tom price 10.00 EUR Accept this")
-    code = until(lambda: tom.says(capsys, "trade", "show", "honey")["code"])
+    code = until(lambda: tom.run_json(capsys, "trade", "show", "honey")["code"])
     until(lambda: leg(ida)["committed"])
     confirm(tom, "I paid Ida", "with Ida price 10.00 EUR message I have paid 10.00 EUR. Tell them")
-    assert "honey" in told(tom, capsys, "what does Ida sell")
-    assert "honey" not in told(tom, capsys, "what does Karl sell")
+    assert "honey" in cli_output(tom, capsys, "what does Ida sell")
+    assert "honey" not in cli_output(tom, capsys, "what does Karl sell")
     at_door = f"Tom fetched the honey and paid, he said {code}"
-    assert "Confirm that you were paid?" in at_terminal(ida, at_door, "")
+    assert "Confirm that you were paid?" in run_in_terminal(ida, at_door, "")
     until(lambda: leg(tom)["handed_over"] and leg(tom)["paid"])
     confirm(tom, "five stars for Ida", "Confirm that you received it?", "with Ida rating ★★★★★")
-    (rated,) = until(lambda: ida.says(capsys, "trade", "show", "honey")["ratings"])
+    (rated,) = until(lambda: ida.run_json(capsys, "trade", "show", "honey")["ratings"])
     assert rated["stars"] == 5
     confirm(ida, "I gave Tom 1 euro back", "item 2 pc honey with Tom price 1.00 EUR")
     confirm(ida, "I am away for two weeks", "Pause all your offers until")
@@ -94,33 +101,33 @@ def test_a_sentence_with_several_actions_runs_them_only_after_confirmation(
     said = "sell a toaster for 8 euro and give away some old magazines"
     assert run([*said.split(), "--home", str(tom.path)]) == 2
     assert len(capsys.readouterr().err.splitlines()) == 3
-    assert not tom.says(capsys, "book", "--own")["lots"]
-    told(tom, capsys, f"{said} --yes")
-    finds(ida, capsys, "toaster")
-    finds(ida, capsys, "magazines")
+    assert not tom.run_json(capsys, "book", "--own")["lots"]
+    cli_output(tom, capsys, f"{said} --yes")
+    wait_for_listing(ida, capsys, "toaster")
+    wait_for_listing(ida, capsys, "magazines")
     confirm(
         ida, "would Tom take 6 for the toaster", "item toaster to Tom price 6.00 EUR Send this bid?"
     )
-    until(lambda: "6.00 EUR" in told(tom, capsys, "prices"))
-    told(ida, capsys, "request cake tin")
-    until(lambda: "cake tin" in told(tom, capsys, "book --wanted"))
-    assert ": I have a round one" in told(tom, capsys, "ask cake tin I have a round one")
-    assert "No matching listings" in at_terminal(tom, "walnut sideboard", "1")
-    assert "Usage" in told(tom, capsys, "help bid")
-    assert "7.00 EUR" in told(tom, capsys, "read 6 is too little, I could do 7")
+    until(lambda: "6.00 EUR" in cli_output(tom, capsys, "prices"))
+    cli_output(ida, capsys, "request cake tin")
+    until(lambda: "cake tin" in cli_output(tom, capsys, "book --wanted"))
+    assert ": I have a round one" in cli_output(tom, capsys, "ask cake tin I have a round one")
+    assert "No matching listings" in run_in_terminal(tom, "walnut sideboard", "1")
+    assert "Usage" in cli_output(tom, capsys, "help bid")
+    assert "7.00 EUR" in cli_output(tom, capsys, "read 6 is too little, I could do 7")
     confirm(tom, "6 is too little, I could do 7", "7.00 EUR")
-    until(lambda: "7.00 EUR" in told(ida, capsys, "prices"))
+    until(lambda: "7.00 EUR" in cli_output(ida, capsys, "prices"))
     confirm(ida, "ok 7 is fine and I will take the magazines", "Accept 7.00 EUR?", "Request ")
     until(
         lambda: (
-            len(tom.says(capsys, "trade", "list")["trades"]) >= 2
-            and "magazines" in told(tom, capsys, "trades")
+            len(tom.run_json(capsys, "trade", "list")["trades"]) >= 2
+            and "magazines" in cli_output(tom, capsys, "trades")
         )
     )
-    assert tom.says(capsys, "trade", "show", "toaster")["legs"][0]["total_minor"] == 700
-    code = until(lambda: ida.says(capsys, "trade", "show", "toaster")["code"])
-    until(lambda: "handover" in told(tom, capsys, "trade show toaster"))
-    told(tom, capsys, f"handover toaster {code}")
+    assert tom.run_json(capsys, "trade", "show", "toaster")["legs"][0]["total_minor"] == 700
+    code = until(lambda: ida.run_json(capsys, "trade", "show", "toaster")["code"])
+    until(lambda: "handover" in cli_output(tom, capsys, "trade show toaster"))
+    cli_output(tom, capsys, f"handover toaster {code}")
     confirm(tom, "receive toaster --money --paid 5", "waives the remaining 2.00 EUR")
 
 
@@ -128,17 +135,17 @@ def test_accept_previews_the_buyers_message_and_an_early_rating_is_saved_for_lat
     pair: Pair, capsys: Capture, confirm
 ) -> None:
     ida, tom = pair
-    told(ida, capsys, "sell kettle for 4 euro")
-    finds(tom, capsys, "kettle")
-    tom.says(capsys, "buy", "kettle", "--yes", "--text", "with its lid")
-    until(lambda: "kettle" in told(ida, capsys, "trades"))
+    cli_output(ida, capsys, "sell kettle for 4 euro")
+    wait_for_listing(tom, capsys, "kettle")
+    tom.run_json(capsys, "buy", "kettle", "--yes", "--text", "with its lid")
+    until(lambda: "kettle" in cli_output(ida, capsys, "trades"))
     confirm(ida, "Tom can have the kettle", "Tom writes: “with its lid” item kettle with Tom")
-    code = until(lambda: tom.says(capsys, "trade", "show", "kettle")["code"])
-    until(lambda: "handover" in told(ida, capsys, "trade show kettle"))
+    code = until(lambda: tom.run_json(capsys, "trade", "show", "kettle")["code"])
+    until(lambda: "handover" in cli_output(ida, capsys, "trade show kettle"))
     confirm(tom, "can we move the kettle to thursday at 5 pm", "new date Thursday")
-    told(ida, capsys, f"handover kettle {code}")
-    assert "(★★★★) is saved" in told(ida, capsys, "rate kettle 4")
-    assert "(★★★★) is saved" in told(ida, capsys, "trade show kettle")
+    cli_output(ida, capsys, f"handover kettle {code}")
+    assert "(★★★★) is saved" in cli_output(ida, capsys, "rate kettle 4")
+    assert "(★★★★) is saved" in cli_output(ida, capsys, "trade show kettle")
 
 
 @pytest.mark.parametrize(
@@ -163,5 +170,5 @@ def test_explicit_listing_commands_also_show_a_preview_and_ask_for_confirmation(
 
 def test_the_yes_flag_or_an_options_only_command_skips_the_confirmation_prompt(pair: Pair) -> None:
     for line in ("sell colander 2 euro --yes", "offer --title sieve --price 2EUR"):
-        assert "[Y/n]" not in (shown := at_terminal(pair[0], line, "n"))
+        assert "[Y/n]" not in (shown := run_in_terminal(pair[0], line, "n"))
         assert "Listed: " in shown

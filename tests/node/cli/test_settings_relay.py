@@ -27,8 +27,8 @@ def test_doctor_reports_whether_the_configured_relay_grants_a_reservation(
     try:
         code, _, said = anna.up()
         assert code == 0, said
-        (at,) = anna.says(capsys, "status")["addresses"]
-        bo.says(capsys, "config", "set", "relay", at)
+        (at,) = anna.run_json(capsys, "status")["addresses"]
+        bo.run_json(capsys, "config", "set", "relay", at)
         code, _, said = bo.up("--join", at)
         assert code == 0, said
         ill = relay()
@@ -36,8 +36,8 @@ def test_doctor_reports_whether_the_configured_relay_grants_a_reservation(
         assert at.rpartition("/")[2] in ill["detail"]
         assert "vouched for you" in ill["mend"]
 
-        until(lambda: "Bo" in anna.shows(capsys, "ledger", "heads"))
-        anna.says(capsys, "vouch", "Bo")
+        until(lambda: "Bo" in anna.run_text(capsys, "ledger", "heads"))
+        anna.run_json(capsys, "vouch", "Bo")
         until(lambda: relay()["ok"])
     finally:
         anna.down()

@@ -1,7 +1,7 @@
 """Confirming a payment, reviewing the trade and exporting it on the command line."""
 
 import pytest
-from tests.node.cli.neighbours import refused, told
+from tests.node.cli.neighbours import cli_error_lines, cli_output
 from tests.node.cli.test_pay import hand_over
 from tests.node.cli.test_settle_all import _sell
 from tests.polling import until
@@ -17,15 +17,15 @@ def test_a_seller_confirms_a_payment_by_its_amount_and_the_sale_is_reviewed_and_
 ):
     anna, bo = pair
     _sell(pair, capsys, "potatoes", "6EUR")
-    until(lambda: anna.says(capsys, "trade", "list")["trades"][0]["legs"][0]["received"])
+    until(lambda: anna.run_json(capsys, "trade", "list")["trades"][0]["legs"][0]["received"])
     for line in ("receive €2 from Bo", "receive potatoes 1.5", "receive potatoes 6.0"):
-        refused(anna, capsys, line)
-    told(anna, capsys, "receive €6 from Bo")
-    assert not anna.says(capsys, "owed")["debts"]
+        cli_error_lines(anna, capsys, line)
+    cli_output(anna, capsys, "receive €6 from Bo")
+    assert not anna.run_json(capsys, "owed")["debts"]
 
-    until(lambda: "potatoes" in told(bo, capsys, "trade totals all --csv"))
-    until(lambda: bo.says(capsys, "trade", "list", "--all")["trades"][0]["fulfilled"])
-    rated = bo.says(capsys, "trade", "rate", "potatoes", "4", "stars", "very", "fresh")
+    until(lambda: "potatoes" in cli_output(bo, capsys, "trade totals all --csv"))
+    until(lambda: bo.run_json(capsys, "trade", "list", "--all")["trades"][0]["fulfilled"])
+    rated = bo.run_json(capsys, "trade", "rate", "potatoes", "4", "stars", "very", "fresh")
     assert [(rating["stars"], rating["text"]) for rating in rated["ratings"]] == [(4, "very fresh")]
 
     for person, has_purchases in ((anna, False), (bo, True)):
@@ -38,14 +38,14 @@ def test_the_receive_command_confirms_no_payment_if_its_arguments_could_refer_to
 ):
     anna, bo = pair
     _sell(pair, capsys, "plums", "3EUR")
-    lot = bo.says(capsys, "offer", "honey", "--price", "3EUR")["id"]
+    lot = bo.run_json(capsys, "offer", "honey", "--price", "3EUR")["id"]
     until(lambda: anna.code("book", lot) == 0)
-    trade = anna.says(capsys, "propose", lot)["id"]
+    trade = anna.run_json(capsys, "propose", lot)["id"]
     until(lambda: bo.code("accept", trade) == 0)
     hand_over((bo, anna), capsys, trade)
 
-    refused(anna, capsys, "receive from Bo for €3")
-    assert "Bo owes you" in told(anna, capsys, "trade owed")
+    cli_error_lines(anna, capsys, "receive from Bo for €3")
+    assert "Bo owes you" in cli_output(anna, capsys, "trade owed")
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 import trio
-from tests.node.web.asking import ask
+from tests.node.web.http_client import http_request
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node import installation
@@ -168,7 +168,7 @@ def test_a_broken_upgrade_leaves_the_node_running_until_it_is_fixed(
     assert _logged(node, "broken release")
     entry = _offer(node)
     origin, _, key = node.post("/v1/page")["link"].partition("/enter/")
-    assert "passby was updated" in ask(origin, f"/enter/{key}").page
+    assert "passby was updated" in http_request(origin, f"/enter/{key}").page
 
     node.post("/v1/restart")
     _wait_for_log(node, _REJECTED, 2)

@@ -8,7 +8,7 @@ from hashlib import sha256
 from pathlib import Path
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import HOME, street
 from tests.private_state import stored_bytes
 
@@ -117,8 +117,8 @@ async def test_open_listings_and_trades_count_as_obligations_of_the_old_keys_unt
     tmp_path: Path,
 ) -> None:
     home = create_trip_home(tmp_path)
-    async with street(MemoryMaker(), tmp_path) as here:
-        ann, ben = await here.settle("ann", "ben")
+    async with street(MemoryNetworkFactory(), tmp_path) as here:
+        ann, ben = await here.start_connected("ann", "ben")
         lot = await ann.list()
         await eventually(lambda: ben.has_lot(lot))
         await ben.participant.trading.trade_service.propose(lot, 473)

@@ -24,8 +24,8 @@ from typing import Final
 
 import click
 from tests.node.web import every_state
-from tests.node.web.asking import Answer
-from tests.node.web.crawl import Visitor, everybody_knows
+from tests.node.web.crawl import Crawler, field_values
+from tests.node.web.http_client import PageResponse
 from tests.node.web.read_page import Form, Page, route
 
 from passby.geo.lexicon.classify import called, names_in
@@ -59,7 +59,7 @@ _NAMES: Final = {
 _WORD: Final = re.compile(r"[^\W\d_]{2,}")
 
 
-def english_in(text: str, own: frozenset[str] = frozenset()) -> list[str]:
+def untranslated_words(text: str, own: frozenset[str] = frozenset()) -> list[str]:
     """Return the untranslated words in a text, except for the user content in `own`."""
     known = own | set(TABLES["no language"].split())
     words = _WORD.findall(_NO_LANGUAGE.sub(" ", text))
@@ -90,7 +90,7 @@ def printed(home: Path, line: str) -> str:
     return out.getvalue()
 
 
-def faults_of_help(home: Path) -> list[str]:
+def untranslated_help(home: Path) -> list[str]:
     """Return the untranslated text in all command help, ignoring the examples."""
     faults = []
     for path, command in (((), passby), *walk()):
@@ -110,7 +110,7 @@ def _typed(parameter: click.Parameter) -> str:
 
 def untranslated_lines(where: str, text: str, own: frozenset[str] = frozenset()) -> list[str]:
     """Return each line of a text that contains English."""
-    lines = ((english_in(line, own), line) for line in text.splitlines())
+    lines = ((untranslated_words(line, own), line) for line in text.splitlines())
     return [f"{words} in {where}: {plain(line).strip()[:200]}" for words, line in lines if words]
 
 
@@ -124,7 +124,7 @@ class Street:
             home.post("/v1/settings", {"key": "language", "value": MARKED})
         # Use the same pseudo-locale in which the web UI and the CLI make their requests.
         with use_catalogue(catalogue(MARKED)):
-            every_state.fill(homes, folder)
+            every_state.populate(homes, folder)
         (folder / "lager.csv").write_text("name,amount,price\nSofa,1,4 EUR\n")
         anna = homes[0]
         wait_for("the last yes", lambda: _has_committed_bundle(anna))
@@ -161,7 +161,7 @@ class Street:
             self._stopped.add(home.name)
         return text
 
-    def faults_of_commands(self) -> list[str]:
+    def untranslated_in_commands(self) -> list[str]:
         """Run all commands and return the untranslated text."""
         return [
             fault
@@ -175,7 +175,7 @@ class Street:
             )
         ]
 
-    def faults_of_pages(self, *, sends: bool = False) -> list[str]:
+    def untranslated_in_pages(self, *, sends: bool = False) -> list[str]:
         """Open all pages, submit all forms if `sends`, and return the untranslated text."""
         readers = [_Reader(home, self, sends=sends) for home in self.homes[: 3 if sends else 2]]
         for reader in readers:
@@ -196,9 +196,9 @@ def _has_committed_bundle(home: LocalNode) -> bool:
     return any(all(leg["committed"] for leg in one["legs"]) for one in trades if one["legs"][1:])
 
 
-class _Reader(Visitor):
+class _Reader(Crawler):
     def __init__(self, home: LocalNode, street: Street, *, sends: bool) -> None:
-        super().__init__(home, MARKED, everybody_knows(street.homes, street.folder))
+        super().__init__(home, MARKED, field_values(street.homes, street.folder))
         self._own, self._sends = street.own, sends
         self.english: list[str] = []
 
@@ -220,7 +220,7 @@ class _Reader(Visitor):
         if self._sends and not form.action.startswith("/node"):
             super()._try(form, waiting)
 
-    def _send(self, form: Form, typed: dict[str, str]) -> Answer:
+    def _send(self, form: Form, typed: dict[str, str]) -> PageResponse:
         typed = {name: plain(text) for name, text in typed.items()}
         self._own |= set(_WORD.findall(json.dumps(typed, ensure_ascii=False)))
         return super()._send(form, typed)
@@ -229,18 +229,18 @@ class _Reader(Visitor):
 @contextmanager
 def street(folder: Path) -> Iterator[Street]:
     """Run three nodes in the pseudo-locale, filled with sample trades, offers and items."""
-    with every_state.neighbours(folder, "Anna", "Bo", "Cleo") as homes:
+    with every_state.unconnected_nodes(folder, "Anna", "Bo", "Cleo") as homes:
         yield Street(homes, folder)
 
 
-def once_each(faults: list[str]) -> list[str]:
+def first_occurrences(faults: list[str]) -> list[str]:
     """Return the first occurrence of each untranslated text."""
     return list({fault.partition(" in ")[0]: fault for fault in reversed(faults)}.values())[::-1]
 
 
 def _main() -> int:
     with TemporaryDirectory(prefix="pb-") as name, street(Path(name)) as there:
-        faults = once_each(there.faults_of_pages(sends=True))
+        faults = first_occurrences(there.untranslated_in_pages(sends=True))
     print(*faults, f"{len(faults)} places with English", sep="\n")
     return bool(faults)
 

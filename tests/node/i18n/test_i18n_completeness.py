@@ -10,7 +10,7 @@ import click
 import pytest
 from scripts import texts
 from tests.node.i18n import in_german
-from tests.node.i18n.in_german import TABLES, Street, english_in, once_each
+from tests.node.i18n.in_german import TABLES, Street, first_occurrences, untranslated_words
 
 from passby.node.cli import formatting
 from passby.node.home.config import Config
@@ -31,7 +31,7 @@ def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Street]:
 
 def test_untranslated_english_is_detected_in_every_position() -> None:
     with use_catalogue(catalogue(MARKED)):
-        assert english_in(_("Anna is no text of ours")) == [
+        assert untranslated_words(_("Anna is no text of ours")) == [
             "Anna",
             "is",
             "no",
@@ -39,16 +39,18 @@ def test_untranslated_english_is_detected_in_every_position() -> None:
             "of",
             "ours",
         ]
-        assert english_in(_("in {span}", span="3 days")) == ["days"]
-        assert english_in(_("Save") + ", promised") == ["promised"]
-        assert english_in(gettext_plural(2, "{number} moon", "{number} moons")) == ["moons"]
-        assert english_in(f"passby trade list  {_('Save')} or not") == ["or", "not"]
-        assert english_in(_("in {span}", span=formatting.span(3 * 86_400))) == []
+        assert untranslated_words(_("in {span}", span="3 days")) == ["days"]
+        assert untranslated_words(_("Save") + ", promised") == ["promised"]
+        assert untranslated_words(gettext_plural(2, "{number} moon", "{number} moons")) == ["moons"]
+        assert untranslated_words(f"passby trade list  {_('Save')} or not") == ["or", "not"]
+        assert untranslated_words(_("in {span}", span=formatting.span(3 * 86_400))) == []
 
 
 @pytest.mark.e2e
 def test_no_command_or_page_shows_english_in_the_german_locale(street: Street) -> None:
-    faults = once_each([*street.faults_of_pages(), *street.faults_of_commands()])
+    faults = first_occurrences(
+        [*street.untranslated_in_pages(), *street.untranslated_in_commands()]
+    )
     assert not faults, "\n".join(faults)
 
 
@@ -67,7 +69,7 @@ def test_every_cli_command_is_checked_for_english_or_listed_as_an_exception() ->
 def test_no_help_text_contains_english(tmp_path: Path) -> None:
     config = Config(name="Eva", cell="881969c9b7fffff", language=MARKED)
     home, _ = create_home(tmp_path / "h", config, now_ms=0)
-    faults = once_each(in_german.faults_of_help(home.path))
+    faults = first_occurrences(in_german.untranslated_help(home.path))
     assert not faults, "\n".join(faults)
 
 

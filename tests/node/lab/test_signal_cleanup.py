@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import pytest
-from tests.node.lab.demo.test_demo import lives, wait
+from tests.node.lab.demo.test_demo import is_running, wait
 
 from passby.node.lab.signal_cleanup import _parents_from_ps
 
@@ -106,7 +106,7 @@ def test_cleanup_kills_all_descendants_except_the_browser_and_respects_nohup(
         command.send_signal(signal.SIGHUP)
         command.send_signal(signal.SIGTERM)
         assert command.wait() == 128 + signal.SIGTERM
-        assert lives(browser)
+        assert is_running(browser)
         assert _processes(tmp_path) == {browser}
         assert not list(tmp_path.iterdir())
 

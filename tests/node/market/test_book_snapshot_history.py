@@ -146,7 +146,9 @@ class History:
         ]
         if wishes:
             wish = self.draw(st.sampled_from(wishes))
-            await self.receive(author.say(EntryType.WITHDRAW, refs=(wish.id,), facts=(wish.seq,)))
+            await self.receive(
+                author.append_entry(EntryType.WITHDRAW, refs=(wish.id,), facts=(wish.seq,))
+            )
 
     async def erase(self, author: Author) -> None:
         if own := [each for each in self.placed if each.entry.author == author.public]:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 import trio
-from tests.node.networks import Libp2pMaker, MemoryMaker, eventually
+from tests.node.networks import Libp2pNetworkFactory, MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.ledger.entry_drafts import Draft
@@ -22,7 +22,7 @@ WISH = {"side": "request", "amount": 473}
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -41,20 +41,20 @@ async def settled(ann: Household, ben: Household) -> bytes:
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, 473)
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade.id)
-    await ann.sees(trade.id, TradeState.CONFIRMED)
-    await ben.sees(trade.id, TradeState.CONFIRMED)
+    await ann.wait_for_trade(trade.id, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade.id, TradeState.CONFIRMED)
     with pytest.raises(RefusedError, match="once it's complete"):
         await rate(
             ben.participant.chains, ben.participant.trading.trade_service.trade(trade.id), 5, None
         )
     await ann.participant.trading.trade_service.handover(trade.id, ben.code(trade.id), None)
-    await ben.sees(trade.id, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade.id, TradeState.IN_CUSTODY)
     await ben.participant.trading.trade_service.receive(trade.id, None)
-    await ann.sees(trade.id, TradeState.DELIVERED)
+    await ann.wait_for_trade(trade.id, TradeState.DELIVERED)
     await ann.participant.trading.trade_service.paid(trade.id, None)
-    await ben.sees(trade.id, TradeState.SETTLED)
+    await ben.wait_for_trade(trade.id, TradeState.SETTLED)
     return trade.id
 
 
@@ -62,8 +62,8 @@ async def settled(ann: Household, ben: Household) -> bytes:
 async def test_a_withdrawn_request_leaves_every_book_and_stays_closed_after_a_restart(
     tmp_path: Path,
 ) -> None:
-    async with street(Libp2pMaker(), tmp_path) as here:
-        ann, ben = await here.settle("ann", "ben")
+    async with street(Libp2pNetworkFactory(), tmp_path) as here:
+        ann, ben = await here.start_connected("ann", "ben")
         wish, other = await ben.list(**WISH), await ben.list(**WISH)
         await eventually(lambda: has_request(ann, wish) and has_request(ann, other))
         await close_listing(ben, wish)
@@ -79,7 +79,7 @@ async def test_a_withdrawn_request_leaves_every_book_and_stays_closed_after_a_re
 async def test_a_closed_offer_leaves_the_book_and_only_its_author_can_close_it(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot, wish = await ann.list(), await ben.list(**WISH)
     await eventually(lambda: ben.has_lot(lot) and has_request(ann, wish))
     for one in (lot, wish):
@@ -96,7 +96,7 @@ async def test_a_closed_offer_leaves_the_book_and_only_its_author_can_close_it(
 async def test_each_side_of_a_settled_trade_rates_it_once_and_outsiders_do_not_count(
     lane: Street,
 ) -> None:
-    ann, ben, eve = await lane.settle("ann", "ben", "eve")
+    ann, ben, eve = await lane.start_connected("ann", "ben", "eve")
     trade = await settled(ann, ben)
     chains = ben.participant.chains
     with pytest.raises(UsageError):

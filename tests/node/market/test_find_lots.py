@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 import pytest
-from tests.node.networks import MemoryMaker
+from tests.node.networks import MemoryNetworkFactory
 from tests.node.street import street
 
 from passby.geo.book_lots import Side
@@ -25,8 +25,8 @@ async def outcomes(table: str) -> dict[str, Outcome]:
     """Run the searches in a table like `search_queries.txt` on the listings in that table."""
     lines = [line for line in table.splitlines() if line and line[0] != "#"]
     results = {}
-    async with street(MemoryMaker()) as lane:
-        (ann,) = await lane.settle("ann")
+    async with street(MemoryNetworkFactory()) as lane:
+        (ann,) = await lane.start_connected("ann")
         market = ann.participant.market
         titles = {
             await ann.list(**PIECE, name=line, category=market.meanings.category(line)): line
@@ -55,8 +55,8 @@ def price(minor: int) -> dict[str, Any]:
 
 @pytest.mark.parametrize("text", ["", "Fahrrad"])
 async def test_sorting_and_filtering_consider_all_matches_and_not_just_one_page(text: str) -> None:
-    async with street(MemoryMaker()) as lane:
-        (ann,) = await lane.settle("ann")
+    async with street(MemoryNetworkFactory()) as lane:
+        (ann,) = await lane.start_connected("ann")
         market, chains = ann.participant.market, ann.participant.chains
         listings: dict[str, dict[str, Any]] = {
             "Road bike": {"price": price(9000)},
@@ -91,8 +91,8 @@ async def test_sorting_and_filtering_consider_all_matches_and_not_just_one_page(
 
 
 async def test_a_spelling_correction_is_reported_only_if_the_query_as_typed_finds_nothing() -> None:
-    async with street(MemoryMaker()) as lane:
-        (ann,) = await lane.settle("ann")
+    async with street(MemoryNetworkFactory()) as lane:
+        (ann,) = await lane.start_connected("ann")
         market = ann.participant.market
         await ann.list(**PIECE, name="Eggs", category="food")
         assert (await market.find(Side.OFFER, "egss", radius_m=3000, limit=9)).corrected == "eggs"
@@ -105,8 +105,8 @@ async def test_a_spelling_correction_is_reported_only_if_the_query_as_typed_find
 async def test_prices_in_another_currency_sort_last_and_fail_price_filters_unless_free(
     text: str,
 ) -> None:
-    async with street(MemoryMaker()) as lane:
-        (ann,) = await lane.settle("ann")
+    async with street(MemoryNetworkFactory()) as lane:
+        (ann,) = await lane.start_connected("ann")
         market = ann.participant.market
         prices = [(900, "EUR"), (500, "JPY"), (0, "GBP"), (200, "EUR")]
         for minor, currency in prices:

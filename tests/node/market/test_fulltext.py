@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import BRAKE_FLUID, HOME, Household, street
 
 from passby.geo.book_lots import Side
@@ -45,8 +45,8 @@ def folder(request: pytest.FixtureRequest, tmp_path: Path) -> Path | None:
 async def test_a_peers_listing_is_found_by_its_text_until_it_is_closed(
     folder: Path | None,
 ) -> None:
-    async with street(MemoryMaker(), folder) as here:
-        ann, ben = await here.settle("ann", "ben")
+    async with street(MemoryNetworkFactory(), folder) as here:
+        ann, ben = await here.start_connected("ann", "ben")
         lot = await ann.list(name="Bremsflüssigkeit DOT 4", text="half a tin, opened in May")
         other = await ann.list(name="Winter tyres", category="cars/tyres", gtin="4006381333931")
         await eventually(lambda: ben.has_lot(lot) and ben.has_lot(other))
@@ -69,8 +69,8 @@ async def test_a_peers_listing_is_found_by_its_text_until_it_is_closed(
 async def test_results_are_ranked_by_distance_and_relevance(
     folder: Path | None,
 ) -> None:
-    async with street(MemoryMaker(), folder) as here:
-        (ann,) = await here.settle("ann")
+    async with street(MemoryNetworkFactory(), folder) as here:
+        (ann,) = await here.start_connected("ann")
         far = await ann.list(name="Ladder", cell=f"{FARTHER:x}")
         near = await ann.list(name="Ladder", cell=f"{NEARBY:x}")
         aside = await ann.list(name="Paint", text="comes with a ladder", cell=f"{NEARBY:x}")
@@ -86,8 +86,8 @@ async def test_the_nearest_listings_are_kept_when_too_many_match(
     folder: Path | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(search_module, "TEXT_MATCHES_MAX", 3)
-    async with street(MemoryMaker(), folder) as here:
-        (ann,) = await here.settle("ann")
+    async with street(MemoryNetworkFactory(), folder) as here:
+        (ann,) = await here.start_connected("ann")
         for at in range(4):
             await ann.list(name=f"Ladder {at}", cell=f"{FARTHER:x}")
         near = [await ann.list(name=f"Ladder {at}", cell=f"{NEARBY:x}") for at in range(3)]
@@ -97,8 +97,8 @@ async def test_the_nearest_listings_are_kept_when_too_many_match(
 async def test_an_erased_listing_is_removed_from_the_results_and_the_index_file(
     tmp_path: Path,
 ) -> None:
-    async with street(MemoryMaker(), tmp_path) as here:
-        (ann,) = await here.settle("ann")
+    async with street(MemoryNetworkFactory(), tmp_path) as here:
+        (ann,) = await here.start_connected("ann")
         lot = await ann.list(name="Unforgettable")
         assert await search_ids(ann, "unforgettable") == [lot]
         assert await ann.participant.chains.erase(lot)
@@ -108,8 +108,8 @@ async def test_an_erased_listing_is_removed_from_the_results_and_the_index_file(
 
 
 async def test_a_stopped_node_has_closed_the_index_file(tmp_path: Path) -> None:
-    async with street(MemoryMaker(), tmp_path) as here:
-        (ann,) = await here.settle("ann")
+    async with street(MemoryNetworkFactory(), tmp_path) as here:
+        (ann,) = await here.start_connected("ann")
         lot = await ann.list(name="Ladder")
         assert await search_ids(ann, "ladder") == [lot]
         assert len(index_files(tmp_path)) > 1
@@ -119,8 +119,8 @@ async def test_a_stopped_node_has_closed_the_index_file(tmp_path: Path) -> None:
 async def test_a_stale_index_is_resynchronised_with_the_books(
     tmp_path: Path,
 ) -> None:
-    async with street(MemoryMaker(), tmp_path) as here:
-        (ann,) = await here.settle("ann")
+    async with street(MemoryNetworkFactory(), tmp_path) as here:
+        (ann,) = await here.start_connected("ann")
         kept = await ann.list(name="Ladder")
         closed = await ann.list(name="Ladder, sold")
         assert set(await search_ids(ann, "ladder")) == {kept, closed}
@@ -145,8 +145,8 @@ async def test_listings_that_overflow_the_indexing_queue_are_indexed_from_the_le
 ) -> None:
     monkeypatch.setattr(search_module, "TEXT_PENDING_MAX", 2)
     monkeypatch.setattr(search_module, "TEXT_BATCH", 4)
-    async with street(MemoryMaker(), tmp_path) as here:
-        (ann,) = await here.settle("ann")
+    async with street(MemoryNetworkFactory(), tmp_path) as here:
+        (ann,) = await here.start_connected("ann")
         listed = [read_listed(BRAKE_FLUID | {"name": f"Ladder {at}"}) for at in range(20)]
         drafts = [draft_of(each, HOME, ann.clock()) for each in listed]
         records = await ann.participant.say(drafts)
@@ -158,8 +158,8 @@ async def test_a_search_does_not_wait_for_a_restored_market_to_be_fully_indexed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(search_module, "TEXT_AWAITED_MAX", 2)
-    async with street(MemoryMaker(), tmp_path) as here:
-        (ann,) = await here.settle("ann")
+    async with street(MemoryNetworkFactory(), tmp_path) as here:
+        (ann,) = await here.start_connected("ann")
         market = ann.participant.market
         books = market.offers, market.requests
         words = search_module.WordSearch(tmp_path / "restored", ann.participant.chains)
@@ -175,8 +175,8 @@ async def test_a_search_does_not_wait_for_a_restored_market_to_be_fully_indexed(
 
 
 async def test_a_corrupt_index_file_is_rebuilt_after_a_restart(tmp_path: Path) -> None:
-    async with street(MemoryMaker(), tmp_path) as here:
-        (ann,) = await here.settle("ann")
+    async with street(MemoryNetworkFactory(), tmp_path) as here:
+        (ann,) = await here.start_connected("ann")
         lot = await ann.list(name="Ladder")
         assert await search_ids(ann, "ladder") == [lot]
         await ann.stop()
@@ -197,8 +197,8 @@ async def test_a_small_batch_of_index_writes_is_buffered_and_flushed_on_shutdown
 
     monkeypatch.setattr(search_module, "TEXT_EVERY_S", 0.001)
     monkeypatch.setattr(search_module, "_BUFFERED_MAX_S", float("inf"))
-    async with street(MemoryMaker(), tmp_path) as here:
-        (ann,) = await here.settle("ann")
+    async with street(MemoryNetworkFactory(), tmp_path) as here:
+        (ann,) = await here.start_connected("ann")
         first = await ann.list(name="Ladder")
         await eventually(lambda: bool(index_files(tmp_path)))  # created by the first reconciliation
         assert await search_ids(ann, "ladder") == [first]

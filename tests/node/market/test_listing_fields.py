@@ -134,7 +134,9 @@ def normalised_fields(said: Offer | Request) -> dict[str, Any]:
 def as_json(said: Offer | Request) -> dict[str, Any]:
     """Return the listing in the local API's input format, read from its ledger entry."""
     kind = EntryType.OFFER if isinstance(said, Offer) else EntryType.REQUEST
-    record = Author("Ann").say(kind, encode_payload(said), facts=(1, NOW_MS + 900 * DAY_MS))
+    record = Author("Ann").append_entry(
+        kind, encode_payload(said), facts=(1, NOW_MS + 900 * DAY_MS)
+    )
     return listing_of(record, AMOUNT)
 
 

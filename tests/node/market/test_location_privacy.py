@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import AsyncIterator
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import BRAKE_FLUID, HOME, Household, Street, street
 
 from passby.geo.cells import (
@@ -31,7 +31,7 @@ from passby.protocol.payloads import Offer, decode_payload
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -53,7 +53,7 @@ def published_cell(who: Household, crowd: int, **changes: object) -> int:
 async def test_a_listing_uses_a_coarser_cell_until_enough_neighbours_are_known(
     lane: Street,
 ) -> None:
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     assert published_cell(ann, 1) == HOME
     assert resolution_of(published_cell(ann, 2)) == 5
     await ann.vouch(ben, cyd)
@@ -69,7 +69,7 @@ async def test_a_listing_uses_a_coarser_cell_until_enough_neighbours_are_known(
 
 
 async def test_the_user_can_set_the_cell_resolution_per_listing(lane: Street) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     assert published_cell(ann, 9, cell_res=8) == HOME
     assert published_cell(ann, 1, cell_res=6) == parent_at(HOME, 6)
     assert published_cell(ann, 1, cell=cell_text(parent_at(HOME, 6)), cell_res=8) == parent_at(
@@ -81,7 +81,7 @@ async def test_sybil_listings_do_not_trick_a_node_into_publishing_a_more_precise
     lane: Street,
 ) -> None:
     """An attacker must not be able to locate a house by listing around it under many keys."""
-    ann, *sybils = await lane.settle("ann", *(f"sybil-{number}" for number in range(4)))
+    ann, *sybils = await lane.start_connected("ann", *(f"sybil-{number}" for number in range(4)))
     lots = [await sybil.list() for sybil in sybils]
     await eventually(lambda: all(map(ann.has_lot, lots)))
     assert len(ann.participant.market.offers.authors_within(HOME)) == 4
@@ -91,7 +91,7 @@ async def test_sybil_listings_do_not_trick_a_node_into_publishing_a_more_precise
 async def test_a_transport_offer_coarsens_its_destination_as_much_as_its_origin(
     lane: Street,
 ) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     listed = read_listed(
         BRAKE_FLUID | {"category": "carriage", "carry_to": cell_text(cell_at(52.35, 4.95))}
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.geo.book_lots import BookLot, Side
@@ -15,8 +15,8 @@ from passby.node.market import market as market_module
 async def test_matching_all_own_listings_skips_offers_that_no_request_could_match(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    async with street(MemoryMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         ladder = {"name": "Ladder", "category": "tools"}
         for _ in range(45):
             await ann.list(name="Honey", category="food")

@@ -7,8 +7,8 @@ from typing import Any
 
 import msgspec
 import pytest
-from tests.geo.lots_made import HOME
-from tests.node.networks import Libp2pMaker, MemoryMaker, eventually
+from tests.geo.listing_builders import HOME
+from tests.node.networks import Libp2pNetworkFactory, MemoryNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.geo.book_lots import BookLot, Side
@@ -28,8 +28,8 @@ PIECE: dict[str, Any] = {
 
 async def test_a_saved_search_in_german_finds_an_english_listing_of_the_same_product_only() -> None:
     """The search "Leiter" (ladder) matches a step ladder, but not a drill filed under ladders."""
-    async with street(Libp2pMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(Libp2pNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         node = ben.participant
         wishes = Wishes(None, node.market, ben.author, ben.clock)
         told: list[bytes] = []
@@ -48,16 +48,16 @@ async def search_ids(market: Any, text: str) -> list[bytes]:
 
 @pytest.mark.parametrize("text", ["Leiter", "ladders", "stepladder", "échelle", "laddre"])
 async def test_a_search_matches_translations_plurals_related_names_and_typos(text: str) -> None:
-    async with street(MemoryMaker()) as lane:
-        (ann,) = await lane.settle("ann")
+    async with street(MemoryNetworkFactory()) as lane:
+        (ann,) = await lane.start_connected("ann")
         ladder = await ann.list(**PIECE, name="Ladder", category="other")
         await ann.list(**PIECE, name="Drill", category="other")
         assert await search_ids(ann.participant.market, text) == [ladder]
 
 
 async def test_exact_matches_rank_first_and_similar_names_are_only_a_fallback() -> None:
-    async with street(MemoryMaker()) as lane:
-        (ann,) = await lane.settle("ann")
+    async with street(MemoryNetworkFactory()) as lane:
+        (ann,) = await lane.start_connected("ann")
         market = ann.participant.market
         step = await ann.list(**PIECE, name="Step ladder", category="other")
         leiter = await ann.list(**PIECE, name="Leiter", category="other")
@@ -68,8 +68,8 @@ async def test_exact_matches_rank_first_and_similar_names_are_only_a_fallback() 
 
 
 async def test_a_category_that_the_user_corrects_is_remembered_for_that_listing_name() -> None:
-    async with street(MemoryMaker()) as lane:
-        (ann,) = await lane.settle("ann")
+    async with street(MemoryNetworkFactory()) as lane:
+        (ann,) = await lane.start_connected("ann")
         market = ann.participant.market
         meanings = market.meanings
         assert meanings.category("Zorgle 3000") == "other"
@@ -121,8 +121,8 @@ def test_previously_learnt_names_load_whatever_their_characters_and_length(tmp_p
 
 
 async def test_a_category_filter_finds_listings_classified_by_name() -> None:
-    async with street(MemoryMaker()) as lane:
-        (ann,) = await lane.settle("ann")
+    async with street(MemoryNetworkFactory()) as lane:
+        (ann,) = await lane.start_connected("ann")
         ladder = await ann.list(**PIECE, name="Leiter", category="home/stairs")
         await ann.list(**PIECE, name="Bread", category="home/bakery")
 
@@ -140,8 +140,8 @@ async def test_a_category_filter_finds_listings_classified_by_name() -> None:
 async def test_a_large_batch_of_listings_is_classified_in_the_background_and_then_reported() -> (
     None
 ):
-    async with street(MemoryMaker()) as lane:
-        (ann,) = await lane.settle("ann")
+    async with street(MemoryNetworkFactory()) as lane:
+        (ann,) = await lane.start_connected("ann")
         known = [await ann.list(**PIECE, name=name) for name in ("Step ladder", "Drill") * 50]
         node = ann.participant
         book, told = Book(Side.OFFER), list[BookLot]()

@@ -6,10 +6,10 @@ import subprocess
 
 import pytest
 import trio
-from tests.node.networks import Libp2pMaker, MemoryMaker, eventually
-from tests.node.strangers import story, visit
+from tests.node.networks import Libp2pNetworkFactory, MemoryNetworkFactory, eventually
+from tests.node.strangers import online_session, simulated_test
 from tests.node.street import AWAY, BRAKE_FLUID, HOME, street
-from tests.node.trade.devices import handed_over
+from tests.node.trade.devices import handed_over_trade
 
 from passby.geo.cells import parent_at
 from passby.ledger._retractions import is_erased
@@ -36,7 +36,7 @@ SECRET = "zebracrossing"
 
 @pytest.fixture
 async def lane():
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -67,9 +67,9 @@ async def reserve(seller, buyer):
     lot = await seller.list()
     await eventually(lambda: buyer.has_lot(lot))
     trade = await buyer.participant.trading.trade_service.propose(lot, 473)
-    await seller.sees(trade.id, TradeState.PROPOSED)
+    await seller.wait_for_trade(trade.id, TradeState.PROPOSED)
     await seller.participant.trading.trade_service.accept(trade.id)
-    await buyer.sees(trade.id, TradeState.CONFIRMED)
+    await buyer.wait_for_trade(trade.id, TradeState.CONFIRMED)
     return lot, trade.id
 
 
@@ -77,7 +77,7 @@ async def reserve(seller, buyer):
 async def test_online_offline_and_new_peers_erase_every_version_of_a_retracted_listing(
     autojump_clock, lane, side
 ):
-    ann, ben, cy = await lane.settle("ann", "ben", "cy")
+    ann, ben, cy = await lane.start_connected("ann", "ben", "cy")
     first, other = await ann.list(side=side), await ann.list()
     edits = [await ann.participant.own_offers.change(first, {"text": f"v{n}"}) for n in range(9)]
     await catch_up(cy, ann)
@@ -100,7 +100,7 @@ async def test_online_offline_and_new_peers_erase_every_version_of_a_retracted_l
 async def test_trade_parties_retain_a_retracted_listing_even_on_a_newly_synced_device(
     autojump_clock, lane, public_trades
 ):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot, trade = await reserve(ann, ben)
     with pytest.raises(RefusedError, match="reserved"):
         await retract(ann, lot)
@@ -117,7 +117,7 @@ async def test_trade_parties_retain_a_retracted_listing_even_on_a_newly_synced_d
 async def test_erasing_a_reserved_listing_warns_and_succeeds_once_the_trade_is_cancelled(
     autojump_clock, lane
 ):
-    ann, ben, cy = await lane.settle("ann", "ben", "cy")
+    ann, ben, cy = await lane.start_connected("ann", "ben", "cy")
     lot, trade = await reserve(ann, ben)
     assert "reserved" in await erase_own_listing(ann.participant, record(ann, lot))
     await ann.participant.trading.trade_service.cancel(trade)
@@ -129,7 +129,7 @@ async def test_erasing_a_reserved_listing_warns_and_succeeds_once_the_trade_is_c
 
 
 async def test_erasing_an_earlier_version_leaves_the_listing_open(autojump_clock, lane):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     first = await ann.list(text=SECRET)
     newest = await ann.participant.own_offers.change(first, {"text": "Ask me"})
     assert newest.hex()[:12] in await erase_own_listing(ann.participant, record(ann, first))
@@ -171,7 +171,7 @@ async def test_peers_honour_the_retraction_of_a_lost_devices_listing_once_it_is_
 async def test_node_leave_preserves_agreed_trades_and_erases_open_offers_only_if_asked(
     autojump_clock, lane
 ):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     _, purchase = await reserve(ben, ann)
     (reserved, _), offer = await reserve(ann, ben), await ann.list()
     api = RetractionApi(ann.participant)
@@ -192,7 +192,7 @@ def files_with(folder, text):
 async def test_retracted_text_received_in_bulk_is_erased_from_disk_and_stays_so_after_a_repair(
     tmp_path,
 ):
-    async with street(Libp2pMaker(), tmp_path) as here:
+    async with street(Libp2pNetworkFactory(), tmp_path) as here:
         ann, ben = await here.open("ann"), await here.open("ben")
         text = f"{SECRET} " * 100
         lots = [await ann.list(text=text) for _ in range(BULK_MIN // len(text) + 1)]
@@ -212,7 +212,7 @@ async def test_retracted_text_received_in_bulk_is_erased_from_disk_and_stays_so_
 
 
 async def test_an_erasure_that_is_interrupted_after_the_commit_resumes_at_the_next_start(tmp_path):
-    async with street(Libp2pMaker(), tmp_path) as here:
+    async with street(Libp2pNetworkFactory(), tmp_path) as here:
         ann, ben = await here.open("ann"), await here.open("ben")
         ben.private = PrivateData(delivery_path=tmp_path / "delivery.db")
         await ben.restart()
@@ -236,7 +236,7 @@ async def test_an_erasure_that_is_interrupted_after_the_commit_resumes_at_the_ne
 async def test_a_quote_is_hidden_once_its_offer_from_a_lost_device_is_retracted(
     autojump_clock, lane
 ):
-    lost, ben = await lane.settle("lost", "ben")
+    lost, ben = await lane.start_connected("lost", "ben")
     new = await lane.open("new", of=lost)
     lot, request = await lost.list(), await ben.list(side="request")
     await catch_up(lost, ben)
@@ -264,13 +264,13 @@ async def test_a_trade_request_sent_concurrently_with_the_listings_retraction_is
     trade = await ben.participant.trading.trade_service.propose(lot, 473)
     await retract(ann, lot)
     await ann.join(ben)
-    await ben.sees(trade.id, TradeState.DECLINED)
+    await ben.wait_for_trade(trade.id, TradeState.DECLINED)
 
 
 async def test_messages_about_two_versions_of_a_retracted_listing_stay_in_one_thread(
     autojump_clock, lane
 ):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     first, threads = await ann.list(), ThreadsApi(ben.participant, MessagesApi(ben.participant))
     for text in ("one", "two"):
         version = await ann.participant.own_offers.change(first, {"text": text})
@@ -290,10 +290,10 @@ async def test_retracting_a_listing_already_erased_locally_warns_that_other_vers
     assert "other versions" in await erase_own_listing(ann.participant, record(ann, version))
 
 
-@story
+@simulated_test
 async def test_an_item_on_loan_cannot_be_retracted(world, ann, ben):
-    trade = await handed_over(ann, ben, lent_s=3600)
-    async with visit(ann) as node:
+    trade = await handed_over_trade(ann, ben, lent_s=3600)
+    async with online_session(ann) as node:
         with pytest.raises(LocalError, match="on loan"):
             await RetractionApi(node).retract(
                 node.trading.trade_service.trade(trade).legs[0].lot.hex()
@@ -316,7 +316,7 @@ async def test_a_request_for_a_closed_listing_is_declined_even_if_it_arrives_dur
     close = Draft(EntryType.CLOSE, (lot,), move=Close(record(ann, lot).entry.seq))
     await ann.participant.append_drafts([close])
     await ann.join(ben)
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     await trio.sleep(10)
     started.set()
-    await ben.sees(trade.id, TradeState.DECLINED)
+    await ben.wait_for_trade(trade.id, TradeState.DECLINED)

@@ -7,7 +7,12 @@ from pathlib import Path
 
 import pytest
 import trio
-from tests.node.networks import Libp2pMaker, Maker, MemoryMaker, eventually
+from tests.node.networks import (
+    Libp2pNetworkFactory,
+    MemoryNetworkFactory,
+    NetworkFactory,
+    eventually,
+)
 from tests.node.street import Household, Street, street
 
 from passby.node.features.mailbox.server import MailboxUsers
@@ -35,12 +40,15 @@ from passby.protocol.limits import KEPT_BACKUP_MAX
 
 DATA = b"sealed for its person " * 5000
 DAY_MS = 24 * 3600 * 1000
-MAKERS: list[type[MemoryMaker] | type[Libp2pMaker]] = [MemoryMaker, Libp2pMaker]
+MAKERS: list[type[MemoryNetworkFactory] | type[Libp2pNetworkFactory]] = [
+    MemoryNetworkFactory,
+    Libp2pNetworkFactory,
+]
 
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -74,10 +82,10 @@ async def fetch(who: Household, keeper: Household) -> bytes | None:
 
 @pytest.mark.parametrize("maker", MAKERS)
 async def test_the_newest_backup_is_stored_only_for_users_that_the_host_serves(
-    maker: type[Maker], tmp_path: Path
+    maker: type[NetworkFactory], tmp_path: Path
 ) -> None:
     async with street(maker()) as here:
-        ann, ben, hal = await here.settle("ann", "ben", "hal")
+        ann, ben, hal = await here.start_connected("ann", "ben", "hal")
         keeper = host_backups(hal, tmp_path / "kept", ann)
         assert await fetch(ann, hal) is None
         assert await upload(ann, hal) is KeepStatus.KEPT
@@ -95,10 +103,10 @@ async def test_the_newest_backup_is_stored_only_for_users_that_the_host_serves(
 
 @pytest.mark.parametrize("maker", MAKERS)
 async def test_uploading_to_a_node_without_the_backup_protocol_fails_without_a_penalty(
-    maker: type[Maker],
+    maker: type[NetworkFactory],
 ) -> None:
     async with street(maker()) as here:
-        ann, old = await here.settle("ann", "old")
+        ann, old = await here.start_connected("ann", "old")
         with pytest.raises(RemoteError) as caught:
             await upload(ann, old)
         assert (caught.value.code, caught.value.penalty) == (Code.VERSION, 0)
@@ -108,7 +116,7 @@ async def test_uploading_to_a_node_without_the_backup_protocol_fails_without_a_p
 async def test_a_backup_that_is_too_large_is_refused_before_it_is_sent(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, hal = await lane.settle("ann", "hal")
+    ann, hal = await lane.start_connected("ann", "hal")
     keeper = host_backups(hal, tmp_path / "kept", ann)
     assert await upload(ann, hal) is KeepStatus.KEPT
     large = bytes(KEPT_BACKUP_MAX + 1)
@@ -123,7 +131,7 @@ async def test_a_backup_that_is_too_large_is_refused_before_it_is_sent(
 
 
 async def test_a_stranger_cannot_fetch_another_users_backup(lane: Street, tmp_path: Path) -> None:
-    ann, eve, hal = await lane.settle("ann", "eve", "hal")
+    ann, eve, hal = await lane.start_connected("ann", "eve", "hal")
     host_backups(hal, tmp_path / "kept", ann)
     assert await upload(ann, hal) is KeepStatus.KEPT
     stream = await eve.network.open_stream(hal.network.peer_id, BACKUP_PROTOCOL)
@@ -142,7 +150,7 @@ async def test_a_stranger_cannot_fetch_another_users_backup(lane: Street, tmp_pa
 async def test_data_that_does_not_match_the_signature_is_not_stored(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, hal = await lane.settle("ann", "hal")
+    ann, hal = await lane.start_connected("ann", "hal")
     keeper = host_backups(hal, tmp_path / "kept", ann)
     with pytest.raises(RemoteError):
         await leave_backup(ann.network, hal.network.peer_id, signed_request(ann), DATA[::-1])
@@ -196,7 +204,7 @@ async def test_backups_per_user_are_limited_and_the_oldest_device_is_evicted(
 async def test_a_daily_backup_goes_to_the_users_other_device_and_to_one_neighbour(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, ben, hal = await lane.settle("ann", "ben", "hal")
+    ann, ben, hal = await lane.start_connected("ann", "ben", "hal")
     phone = await lane.open("phone", of=ann)
     await phone.join(ann)
     for one in (ben, hal):
@@ -244,7 +252,7 @@ async def test_a_daily_backup_goes_to_the_users_other_device_and_to_one_neighbou
 async def test_a_smaller_backup_is_sent_to_a_full_host_and_none_while_local_data_is_damaged(
     lane, tmp_path, monkeypatch
 ):
-    ann, hal = await lane.settle("ann", "hal")
+    ann, hal = await lane.start_connected("ann", "hal")
     keeper, node, obstacles = host_backups(hal, tmp_path / "kept", ann), ann.participant, [""]
     monkeypatch.setattr(backup_host, "BACKUPS_BYTES_MAX", 2**20)
     await node.web_of_trust.vouch(hal.author, stands=True)

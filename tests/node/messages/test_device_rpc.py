@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import trio
 import trio.testing
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.messages import message_filter, messenger
@@ -18,7 +18,7 @@ from passby.node.participant import PrivateData
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -34,7 +34,7 @@ def link_as_own_devices(*devices: Household) -> None:
 async def test_a_command_runs_once_even_if_its_response_is_lost(
     lane: Street, monkeypatch: pytest.MonkeyPatch, can_answer: bool
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     link_as_own_devices(ann, ben)
@@ -62,7 +62,7 @@ async def test_a_command_runs_once_even_if_its_response_is_lost(
 
 
 async def test_a_waiting_caller_gets_the_result_of_its_command(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     link_as_own_devices(ann, ben)
@@ -81,7 +81,7 @@ async def test_a_waiting_caller_gets_the_result_of_its_command(lane: Street) -> 
 async def test_remote_commands_are_exempt_from_the_per_listing_message_limit(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     link_as_own_devices(ann, ben)
@@ -100,7 +100,7 @@ async def test_remote_commands_are_exempt_from_the_per_listing_message_limit(
 async def test_a_remote_command_is_answered_even_if_the_senders_key_arrives_after_it(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     link_as_own_devices(ann, ben)

@@ -10,7 +10,7 @@ from itertools import pairwise
 import pytest
 import trio
 from nacl.bindings import crypto_box_seal
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.api.messages import MessagesApi
@@ -38,7 +38,7 @@ from passby.protocol.trade import TradeState
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -60,9 +60,9 @@ async def _confirmed(seller: Household, buyer: Household) -> bytes:
     lot = await seller.list()
     await eventually(lambda: buyer.has_lot(lot))
     trade = (await buyer.participant.trading.trade_service.propose(lot, 473)).id
-    await seller.sees(trade, TradeState.PROPOSED)
+    await seller.wait_for_trade(trade, TradeState.PROPOSED)
     await seller.participant.trading.trade_service.accept(trade)
-    await buyer.sees(trade, TradeState.CONFIRMED)
+    await buyer.wait_for_trade(trade, TradeState.CONFIRMED)
     return trade
 
 

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 from tests.private_state import with_database
 
@@ -37,7 +37,7 @@ from passby.protocol.trade import TradeState
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -45,15 +45,15 @@ async def proposed(ann: Household, ben: Household) -> bytes:
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, 473)
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     return trade.id
 
 
 async def confirmed(ann: Household, ben: Household) -> bytes:
     trade = await proposed(ann, ben)
     await ann.participant.trading.trade_service.accept(trade)
-    await ann.sees(trade, TradeState.CONFIRMED)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    await ann.wait_for_trade(trade, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     return trade
 
 
@@ -67,7 +67,7 @@ def states(who: Household, about: bytes) -> list[str]:
 
 
 async def test_a_message_about_a_trade_reaches_only_the_other_party(lane: Street) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     trade = await proposed(ann, ben)
     await eventually(lambda: cem.trade(trade) is not None)
     await MessagesApi(ben.participant).say(trade, "Is it still sealed?")
@@ -83,7 +83,7 @@ async def test_a_message_about_a_trade_reaches_only_the_other_party(lane: Street
 async def test_a_message_to_an_offline_peer_survives_a_restart_and_arrives_once(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     ben.private = PrivateData(tmp_path / "ben.json")
     trade = await proposed(ann, ben)
     await ann.stop()
@@ -104,14 +104,14 @@ async def test_a_message_to_an_offline_peer_survives_a_restart_and_arrives_once(
 async def test_address_and_bank_details_are_sent_only_once_the_trade_is_confirmed(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     account = Payment("Ann", "NL91ABNA0417164300")
     ann.private = PrivateData(place="Lindengracht 12, bell 3", payment=account)
     await ann.restart(ben)
     trade = await proposed(ann, ben)
     assert ann.participant.messenger.about(trade) == []
     await ann.participant.trading.trade_service.accept(trade)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     await eventually(
         lambda: received_texts(ben, trade, MessageKind.PLACE) == ["Lindengracht 12, bell 3"]
     )
@@ -124,24 +124,24 @@ async def test_address_and_bank_details_are_sent_only_once_the_trade_is_confirme
     assert payment["epc"].splitlines()[4:8] == ["", "Ann", "NL91ABNA0417164300", "EUR2.00"]
     ann.participant.trading.trade_service.look()
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
     assert len(ann.participant.messenger.about(trade)) == 2
 
 
 async def test_a_trade_that_ends_unconfirmed_reveals_no_address(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     ann.private = PrivateData(place="Lindengracht 12")
     await ann.restart(ben)
     trade = await proposed(ann, ben)
     await ann.participant.trading.trade_service.cancel(trade)
-    await ben.sees(trade, TradeState.DECLINED)
+    await ben.wait_for_trade(trade, TradeState.DECLINED)
     assert ann.participant.messenger.about(trade) == []
 
 
 async def test_a_peer_that_cannot_decrypt_a_message_cannot_acknowledge_it(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     trade = await proposed(ann, ben)
     await ann.stop()
     eve = await lane.open("eve")
@@ -163,7 +163,7 @@ async def test_a_peer_that_cannot_decrypt_a_message_cannot_acknowledge_it(
 
 
 async def test_a_message_addressed_to_someone_else_is_refused(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     trade = await proposed(ann, ben)
     key = ann.participant.identity.key
     elsewhere = compose(
@@ -176,7 +176,7 @@ async def test_a_message_addressed_to_someone_else_is_refused(lane: Street) -> N
 async def test_messages_from_outsiders_stale_messages_and_floods_are_not_stored(
     lane: Street,
 ) -> None:
-    ann, ben, eve = await lane.settle("ann", "ben", "eve")
+    ann, ben, eve = await lane.start_connected("ann", "ben", "eve")
     trade = await proposed(ann, ben)
     await eventually(lambda: eve.trade(trade) is not None)
 
@@ -269,7 +269,7 @@ async def test_messages_are_saved_once_a_full_disk_has_space_again(
 async def test_saving_does_not_block_the_node_and_a_message_is_saved_before_it_is_sent(
     lane: Street, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     ben.private = PrivateData(with_database(tmp_path) / "talk.json")
     await ben.restart(ann)
     trade = await proposed(ann, ben)

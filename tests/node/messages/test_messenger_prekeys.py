@@ -4,17 +4,17 @@ import msgspec
 import pytest
 from tests.node.strangers import (
     ALWAYS_ON,
-    accepted,
-    listed,
+    accepted_trade,
+    message_states,
+    online_session,
     publish,
-    received,
-    requested,
-    states,
-    story,
-    visit,
-    write,
+    publish_offer,
+    received_texts,
+    requested_trade,
+    send_message,
+    simulated_test,
 )
-from tests.node.trade.devices import another_device, in_turns
+from tests.node.trade.devices import another_device, sync_in_turns
 
 from passby.node.home._state.catalogue import user_data
 from passby.node.lab.simulate._strangers.world import Setup
@@ -25,7 +25,7 @@ from passby.protocol.direct_messages import Message, MessageKind, MessageText, S
 from passby.protocol.sealed_box import BoxKey
 
 
-def held_for(holder, recipient):
+def stored_envelopes(holder, recipient):
     room = holder.node.mailbox_server.room
     return [
         room.deposit_of(mail).sealed for mail in room.all() if mail.owner == recipient.key.public
@@ -46,121 +46,121 @@ def lose_prekeys(device):
     (device._folder / "prekeys.json").unlink()
 
 
-async def asked(ann, ben):
-    lot = await listed(ann)
-    async with visit(ben):
-        write(ben, ann, lot)
+async def send_question(ann, ben):
+    lot = await publish_offer(ann)
+    async with online_session(ben):
+        send_message(ben, ann, lot)
     return lot
 
 
-async def answered(ann, ben, after_h=1):
-    lot = await asked(ann, ben)
-    async with visit(ann, after_h):
-        write(ann, ben, lot, "A year.")
+async def exchange_messages(ann, ben, after_h=1):
+    lot = await send_question(ann, ben)
+    async with online_session(ann, after_h):
+        send_message(ann, ben, lot, "A year.")
     return lot
 
 
 @pytest.mark.parametrize("setup", ALWAYS_ON)
-@story
+@simulated_test
 async def test_a_recorded_message_cannot_be_decrypted_with_keys_stolen_44_days_later(
     world, ann, ben, setup
 ):
-    lot = await answered(ann, ben)
-    recorded = held_for(world.hub, ben)
-    async with visit(ben):
-        assert received(ben, lot) == ["A year."]
+    lot = await exchange_messages(ann, ben)
+    recorded = stored_envelopes(world.hub, ben)
+    async with online_session(ben):
+        assert received_texts(ben, lot) == ["A year."]
     assert readable(recorded, ben, with_prekeys=False) == []
     assert readable(recorded, ben, with_prekeys=True) == ["A year."]
-    async with visit(ben, after_h=44 * 24):
+    async with online_session(ben, after_h=44 * 24):
         assert readable(recorded, ben, with_prekeys=True) == []
 
 
-@story
+@simulated_test
 async def test_the_pickup_address_is_encrypted_to_the_prekey_in_the_buyers_proposal(
     world, ann, ben
 ):
-    trade = await requested(ann, ben)
-    async with visit(ann) as node:
+    trade = await requested_trade(ann, ben)
+    async with online_session(ann) as node:
         node.trading.contact_details.come_to("12 Mill Lane")
         await node.trading.trade_service.accept(trade)
-    recorded = held_for(world.hub, ben)
+    recorded = stored_envelopes(world.hub, ben)
     assert readable(recorded, ben, with_prekeys=False) == []
     assert readable(recorded, ben, with_prekeys=True) == ["12 Mill Lane"]
 
 
 @pytest.mark.parametrize("setup", ALWAYS_ON)
-@story
+@simulated_test
 async def test_a_message_encrypted_to_an_almost_expired_prekey_is_readable_for_30_days(
     world, ann, ben, setup
 ):
-    lot = await answered(ann, ben, after_h=13 * 24 - 1)
-    assert readable(held_for(world.hub, ben), ben, with_prekeys=False) == []
-    async with visit(ben, after_h=30 * 24 - 1):
-        assert received(ben, lot) == ["A year."]
+    lot = await exchange_messages(ann, ben, after_h=13 * 24 - 1)
+    assert readable(stored_envelopes(world.hub, ben), ben, with_prekeys=False) == []
+    async with online_session(ben, after_h=30 * 24 - 1):
+        assert received_texts(ben, lot) == ["A year."]
 
 
-@story
+@simulated_test
 async def test_a_sender_falls_back_to_the_long_term_key_if_the_prekey_has_expired(world, ann, ben):
-    await answered(ann, ben, after_h=15 * 24)
-    assert readable(held_for(world.hub, ben), ben, with_prekeys=False) == ["A year."]
+    await exchange_messages(ann, ben, after_h=15 * 24)
+    assert readable(stored_envelopes(world.hub, ben), ben, with_prekeys=False) == ["A year."]
 
 
-@story
+@simulated_test
 async def test_the_prekey_changes_weekly(world, ann, ben):
     keys = []
     for days in (0, 5, 2):
-        async with visit(ben, after_h=days * 24) as node:
+        async with online_session(ben, after_h=days * 24) as node:
             keys.append(node.part(OwnPrekeys).current())
     assert keys[0] == keys[1] != keys[2]
 
 
 @pytest.mark.parametrize("setup", ALWAYS_ON)
-@story
+@simulated_test
 async def test_a_message_for_a_lost_prekey_is_sent_again(world, ann, ben, setup):
-    lot = await answered(ann, ben)
+    lot = await exchange_messages(ann, ben)
     lose_prekeys(ben)
-    await in_turns(ben, ann, rounds=1)
-    assert readable(held_for(world.hub, ben), ben, with_prekeys=False) == []
-    await in_turns(ben, ann, rounds=1)
-    assert received(ben, lot) == ["A year."]
-    assert states(ann, lot) == ["in", "sent"]
+    await sync_in_turns(ben, ann, rounds=1)
+    assert readable(stored_envelopes(world.hub, ben), ben, with_prekeys=False) == []
+    await sync_in_turns(ben, ann, rounds=1)
+    assert received_texts(ben, lot) == ["A year."]
+    assert message_states(ann, lot) == ["in", "sent"]
     assert ben.node.part(OwnPrekeys).losses() == {}
 
 
 @pytest.mark.parametrize("setup", ALWAYS_ON)
-@story
+@simulated_test
 async def test_messages_still_arrive_after_both_parties_lose_their_prekeys(world, ann, ben, setup):
-    lot = await answered(ann, ben)
-    await in_turns(ben, rounds=1)
+    lot = await exchange_messages(ann, ben)
+    await sync_in_turns(ben, rounds=1)
     lose_prekeys(ann)
     lose_prekeys(ben)
-    async with visit(ben):
-        write(ben, ann, lot, "Thanks.")
-    async with visit(ann):
-        write(ann, ben, lot, "Or two.")
-    await in_turns(ben, ann)
-    assert received(ann, lot) == ["How old is it?", "Thanks."]
-    assert received(ben, lot) == ["A year.", "Or two."]
+    async with online_session(ben):
+        send_message(ben, ann, lot, "Thanks.")
+    async with online_session(ann):
+        send_message(ann, ben, lot, "Or two.")
+    await sync_in_turns(ben, ann)
+    assert received_texts(ann, lot) == ["How old is it?", "Thanks."]
+    assert received_texts(ben, lot) == ["A year.", "Or two."]
 
 
 @pytest.mark.parametrize("setup", [Setup.INTERMITTENT])
-@story
+@simulated_test
 async def test_connected_devices_recover_from_a_lost_prekey_at_once(world, ann, ben, setup):
-    async with visit(ann) as node:
+    async with online_session(ann) as node:
         lot = await publish(node)
-        async with visit(ben):
-            write(ben, ann, lot)
+        async with online_session(ben):
+            send_message(ben, ann, lot)
         lose_prekeys(ben)
-        async with visit(ben):
-            write(ann, ben, lot, "A year.")
-    assert received(ben, lot) == ["A year."]
+        async with online_session(ben):
+            send_message(ann, ben, lot, "A year.")
+    assert received_texts(ben, lot) == ["A year."]
 
 
-@story
+@simulated_test
 async def test_a_tampered_envelope_is_rejected_and_not_reported_as_a_lost_prekey(world, ann, ben):
-    await answered(ann, ben)
-    (envelope,) = held_for(world.hub, ben)
-    async with visit(ben) as node:
+    await exchange_messages(ann, ben)
+    (envelope,) = stored_envelopes(world.hub, ben)
+    async with online_session(ben) as node:
         for position in range(len(envelope)):
             altered = bytearray(envelope)
             altered[position] ^= 1
@@ -169,47 +169,48 @@ async def test_a_tampered_envelope_is_rejected_and_not_reported_as_a_lost_prekey
 
 
 @pytest.mark.parametrize("setup", ALWAYS_ON)
-@story
+@simulated_test
 async def test_a_message_can_be_withdrawn_from_a_mailbox_after_the_recipients_prekey_changes(
     world, ann, ben, setup
 ):
-    lot = await answered(ann, ben)
-    async with visit(ann, after_h=8 * 24) as node:
+    lot = await exchange_messages(ann, ben)
+    async with online_session(ann, after_h=8 * 24) as node:
         text = MessageText("Hello?")
         message = compose(
             ben.key, ann.key.public, node.clock(), bytes(16), MessageKind.SAY, lot, text
         )
         newer = Prekey(BoxKey(bytes(32)).public, node.clock() + VALID_MS)
         await node.part(PeerPrekeys).learn(announcing(message, newer, ben.key))
-    async with visit(ann) as node:
-        assert len(held_for(world.hub, ben)) == 1
+    async with online_session(ann) as node:
+        assert len(stored_envelopes(world.hub, ben)) == 1
         node.messenger.take_back(MessageKind.SAY, lot)
-    assert held_for(world.hub, ben) == []
+    assert stored_envelopes(world.hub, ben) == []
 
 
-@story
+@simulated_test
 async def test_messages_near_the_size_limit_are_delivered_by_omitting_the_prekey_announcement(
     world, ann, ben
 ):
-    lot = await asked(ann, ben)
+    lot = await send_question(ann, ben)
     texts = ["語" * length for length in range(1255, 1303, 3)]
-    async with visit(ann), visit(ben):
-        sent = [write(ann, ben, lot, text) for text in texts]
-    assert sorted(received(ben, lot)) == texts
+    async with online_session(ann), online_session(ben):
+        sent = [send_message(ann, ben, lot, text) for text in texts]
+    assert sorted(received_texts(ben, lot)) == texts
     assert announced_in(sent[0])
     assert not announced_in(sent[-1])
 
 
-@story
+@simulated_test
 async def test_a_users_devices_refresh_each_others_prekeys_when_they_connect(world, ann, ben):
     phone = another_device(world, ben)
     for _ in range(9):
-        async with visit(ben, after_h=44), visit(phone, after_h=0):
+        async with online_session(ben, after_h=44), online_session(phone, after_h=0):
             pass
-    await accepted(ann, ben)
-    await in_turns(ben, rounds=1)
+    await accepted_trade(ann, ben)
+    await sync_in_turns(ben, rounds=1)
     copies = [
-        open_envelope(each, phone.node.identity.box, {}) for each in held_for(world.hub, phone)
+        open_envelope(each, phone.node.identity.box, {})
+        for each in stored_envelopes(world.hub, phone)
     ]
     assert {type(copy) for copy in copies} == {Header}
 

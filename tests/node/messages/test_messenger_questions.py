@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.api.messages import MessagesApi, ThreadsApi
@@ -22,7 +22,7 @@ from passby.protocol.trade import TradeState
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -51,7 +51,7 @@ async def list_and_ask(ann: Household, ben: Household, text: str) -> bytes:
 async def test_a_chat_about_a_listing_stays_one_thread_through_an_edit_and_a_trade(
     lane: Street,
 ) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     lot = await list_and_ask(ann, ben, "Is it still there?")
     (thread,) = list_threads(ann)
     assert (thread["name"], thread["other_name"], thread["unread"]) == (
@@ -69,7 +69,7 @@ async def test_a_chat_about_a_listing_stays_one_thread_through_an_edit_and_a_tra
     newest = await ann.participant.own_offers.change(lot, {"name": "Brake fluid"})
     await eventually(lambda: ben.has_lot(newest))
     trade = await ben.participant.trading.trade_service.propose(newest, 473)
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     await MessagesApi(ben.participant).say(trade.id, "Then I take half of it")
     await eventually(lambda: len(texts(ann)) == 3)
     (thread,) = list_threads(ann)
@@ -79,7 +79,7 @@ async def test_a_chat_about_a_listing_stays_one_thread_through_an_edit_and_a_tra
 
 
 async def test_unread_messages_stay_unread_after_a_restart(lane: Street, tmp_path: Path) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     ann.private = PrivateData(tmp_path / "ann.json")
     await ann.restart(ben)
     await list_and_ask(ann, ben, "How wide is it?")
@@ -91,7 +91,7 @@ async def test_unread_messages_stay_unread_after_a_restart(lane: Street, tmp_pat
 
 
 async def test_a_question_to_an_offline_seller_arrives_when_it_is_back_online(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     await ann.stop()
@@ -103,7 +103,7 @@ async def test_a_question_to_an_offline_seller_arrives_when_it_is_back_online(la
 
 
 async def test_a_strangers_unanswered_questions_are_limited(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await list_and_ask(ann, ben, "0")
     for number in range(1, QUESTIONS_WAITING_MAX + 1):
         await threads_api(ben).ask(lot.hex(), str(number))
@@ -120,7 +120,7 @@ async def test_a_strangers_unanswered_questions_are_limited(lane: Street) -> Non
 
 
 async def test_a_seller_cannot_start_a_chat_about_its_own_listing(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     ann.participant.messenger.say(ben.author, MessageKind.SAY, lot, MessageText("Buy this!"))
@@ -133,7 +133,7 @@ async def test_a_seller_cannot_start_a_chat_about_its_own_listing(lane: Street) 
 
 
 async def test_messages_from_a_blocked_neighbour_are_dropped(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await list_and_ask(ann, ben, "Hello?")
     root = ben.root.public.hex()
     assert threads_api(ann).all(None, 50)["unread"] == 1

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
-from tests.node.strangers import story, visit
+from tests.node.strangers import online_session, simulated_test
 from tests.node.trade.devices import another_device
 from tests.node.trade.two_traders import two_traders
 
@@ -92,7 +92,7 @@ async def test_events_of_unaccepted_requests_cannot_evict_those_of_an_accepted_t
     lot, trades = await pair.listed(100, amount=9), []
     for number in range(5):
         trades.append(await ben.propose(lot, amount=1))
-        await anna.sees_state(trades[-1], "PROPOSED")
+        await anna.wait_for_state(trades[-1], "PROPOSED")
         await ben.send(anna, trades[-1], MessageText("Later?", street.clock() + 60_000))
         if number == 0:
             await anna.step(trades[0], "accept")
@@ -122,17 +122,17 @@ async def test_a_trade_event_that_arrives_after_its_author_requested_a_resend_is
     )
     assert await deliver(anna.household.key, ben, Batch(resend_since_ms=0)) is Status.TAKEN
     assert ben.node.messenger._accept_message(lost) is Status.TAKEN
-    await anna.sees(trade, lambda shown: shown["view"]["prices_minor"] == [3000])
+    await anna.wait_for_trade(trade, lambda shown: shown["view"]["prices_minor"] == [3000])
 
 
-@story
+@simulated_test
 async def test_a_clock_that_was_set_back_causes_no_endless_requests_to_resend(world, ann, ben):
     phone, batches = another_device(world, ann), set()
     async with ann.online() as node:
         reconciler = node.part(Reconciler)
         reconciler._progress = replace(reconciler._progress, returned_ms=node.clock() + 3_600_000)
         node.part(CopyOutbox).messages.on_changed(batches.add)
-        async with visit(phone, 0):
+        async with online_session(phone, 0):
             pass
     assert len(batches) == 1
 

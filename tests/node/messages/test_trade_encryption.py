@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.ledger.entry_drafts import Draft
@@ -20,7 +20,7 @@ WORDS = "Ring twice; the dog is friendly."
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -28,7 +28,7 @@ async def proposal(ann: Household, ben: Household, text: str | None) -> bytes:
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, 473, text=text)
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     return trade.id
 
 
@@ -60,7 +60,7 @@ async def test_a_cancellations_note_is_readable_by_the_other_party(lane: Street)
     await ben.join(ann)
     trade = await proposal(ann, ben, None)
     await ann.participant.trading.trade_service.cancel(trade, WORDS)
-    await ben.sees(trade, TradeState.DECLINED)
+    await ben.wait_for_trade(trade, TradeState.DECLINED)
     said = [
         ben.participant.trading.trade_service.words(r)
         for r in ben.participant.chains.reader.trade(trade)

@@ -12,8 +12,8 @@ import pytest
 import trio
 from libp2p.network.stream.exceptions import StreamReset
 from libp2p.relay.circuit_v2.pb.dcutr_pb2 import HolePunch
-from tests.node.net_libp2p.test_relay import ECHO, TOPIC, new, up
-from tests.node.networks import Ear, eventually
+from tests.node.net_libp2p.test_relay import ECHO, TOPIC, new_network, running
+from tests.node.networks import RecordingValidator, eventually
 
 from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.net_libp2p.circuit import RelayStream, circuit_under
@@ -32,11 +32,11 @@ async def relayed_connection(
     *, listens: bool = True
 ) -> AsyncIterator[tuple[Libp2pNetwork, Libp2pNetwork, Libp2pNetwork]]:
     """Yield a relay, a node with a reservation there, and a node that dialled it by the relay."""
-    relay = new("relay", serves=lambda _peer: True)
-    async with up(relay):
-        callee = new("callee", relays=(relay.addresses()[0],))
-        caller = new("caller", listens=listens)
-        async with up(callee, caller):
+    relay = new_network("relay", serves=lambda _peer: True)
+    async with running(relay):
+        callee = new_network("callee", relays=(relay.addresses()[0],))
+        caller = new_network("caller", listens=listens)
+        async with running(callee, caller):
             await eventually(lambda: len(callee.addresses()) == 2)
             await caller.connect(callee.addresses()[-1])
             yield relay, callee, caller
@@ -72,7 +72,7 @@ async def test_a_direct_connection_takes_over_without_a_disconnect_event() -> No
             assert await stream.receive_some() == b"still here"
             await stream.close()
         for here, there in ((caller, callee), (callee, caller)):
-            ear = Ear()
+            ear = RecordingValidator()
             there.on_gossip(ear)
             await eventually(lambda here=here: here._pubsub.peer_topics.get(TOPIC))
             await here.publish(TOPIC, b"news")
@@ -234,9 +234,9 @@ async def test_a_gossip_stream_that_is_still_opening_moves_to_the_direct_connect
 
 
 async def test_gossip_recovers_when_only_the_outbound_stream_breaks() -> None:
-    ann, ben, ear = new("ann"), new("ben"), Ear()
+    ann, ben, ear = new_network("ann"), new_network("ben"), RecordingValidator()
     ben.on_gossip(ear)
-    async with up(ann, ben):
+    async with running(ann, ben):
         await ben.subscribe(TOPIC)
         await ann.connect(ben.addresses()[0])
         await eventually(lambda: ann._pubsub.peers and TOPIC in ann._pubsub.peer_topics)

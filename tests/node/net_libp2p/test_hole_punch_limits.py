@@ -6,7 +6,7 @@ from collections.abc import Callable
 from ipaddress import ip_address
 
 import pytest
-from tests.node.net_libp2p.test_relay import new
+from tests.node.net_libp2p.test_relay import new_network
 
 from passby.node.net_libp2p.hole_punch import _Path, _sync_wait_s
 from passby.protocol.discovery_messages import SeenAddress
@@ -26,7 +26,7 @@ OWN = SeenAddress(ip_address("80.200.0.2"), 4411)
 async def test_hole_punching_dials_only_a_limited_number_of_unconfirmed_addresses(
     peer_of: Callable[[int], str], ip_of: Callable[[int], str], allowed: int
 ) -> None:
-    puncher = new("node").puncher
+    puncher = new_network("node").puncher
     chosen: list[SeenAddress] = []
     for number in range(100):
         path = _Path(peer_of(number), "relay", OWN, is_stock=True)
@@ -38,7 +38,7 @@ async def test_hole_punching_dials_only_a_limited_number_of_unconfirmed_addresse
 
 @pytest.mark.usefixtures("autojump_clock")
 async def test_hole_punching_targets_only_one_public_ipv6_address_and_limits_the_attempts() -> None:
-    puncher = new("node").puncher
+    puncher = new_network("node").puncher
     endpoints = [("::1", 5000), ("fd00::1", 5000), ("2a0e:2::2", 25), ("2a0e:2::2", 4411)]
     claimed = [SeenAddress(ip_address(ip), port) for ip, port in (*endpoints, ("2a0e:3::2", 4411))]
     assert await puncher._punch_targets(claimed, _Path("peer", "relay", OWN)) == []

@@ -10,7 +10,7 @@ from hashlib import sha256
 
 import pytest
 import trio
-from tests.node.networks import Ear, eventually
+from tests.node.networks import RecordingValidator, eventually
 
 from passby.node.home.config import everywhere
 from passby.node.net_libp2p import Libp2pNetwork
@@ -111,7 +111,7 @@ async def test_publishing_an_oversized_message_raises_value_error() -> None:
 
 async def test_a_late_subscriber_receives_recent_messages() -> None:
     a, b = (Libp2pNetwork(sha256(name).digest(), ["/ip4/127.0.0.1/tcp/0"]) for name in (b"a", b"b"))
-    ear = Ear()
+    ear = RecordingValidator()
     b.on_gossip(ear)
     async with a.run(), b.run():
         await a.subscribe("t")
@@ -144,7 +144,10 @@ async def test_shutdown_disconnects_every_peer() -> None:
 
 
 async def test_messages_published_after_a_burst_and_a_quick_restart_are_delivered() -> None:
-    listener, ear = Libp2pNetwork(sha256(b"b").digest(), ["/ip4/127.0.0.1/tcp/0"]), Ear()
+    listener, ear = (
+        Libp2pNetwork(sha256(b"b").digest(), ["/ip4/127.0.0.1/tcp/0"]),
+        RecordingValidator(),
+    )
     listener.on_gossip(ear)
     async with listener.run():
         await listener.subscribe("t")

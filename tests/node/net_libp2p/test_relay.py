@@ -16,7 +16,7 @@ from libp2p.relay.circuit_v2.pb.circuit_pb2 import (
     HopMessage,
 )
 from libp2p.relay.circuit_v2.pb.circuit_pb2 import PeerId as PeerMessage
-from tests.node.networks import Ear, echo, eventually, read_all
+from tests.node.networks import RecordingValidator, echo, eventually, read_all
 from tests.node.street import BRAKE_FLUID, HOME, Household, street
 
 from passby.node.net_libp2p import Libp2pNetwork, limits
@@ -35,7 +35,7 @@ ECHO = "/passby/test-echo/1"
 TOPIC = "passby/test"
 
 
-def new(
+def new_network(
     name: str,
     *,
     listens: bool = True,
@@ -51,7 +51,7 @@ def new(
 
 
 @asynccontextmanager
-async def up(*networks: Libp2pNetwork) -> AsyncIterator[None]:
+async def running(*networks: Libp2pNetwork) -> AsyncIterator[None]:
     async with AsyncExitStack() as stack:
         for network in networks:
             await stack.enter_async_context(network.run())
@@ -61,11 +61,11 @@ async def up(*networks: Libp2pNetwork) -> AsyncIterator[None]:
 @asynccontextmanager
 async def relayed() -> AsyncIterator[tuple[Libp2pNetwork, Libp2pNetwork, Libp2pNetwork]]:
     """Yield a relay, a node without a listener that has a reservation there, and a third node."""
-    relay = new("relay", serves=lambda _peer: True)
-    async with up(relay):
-        hidden = new("hidden", listens=False, relays=(relay.addresses()[0],))
-        other = new("other", listens=False)
-        async with up(hidden, other):
+    relay = new_network("relay", serves=lambda _peer: True)
+    async with running(relay):
+        hidden = new_network("hidden", listens=False, relays=(relay.addresses()[0],))
+        other = new_network("other", listens=False)
+        async with running(hidden, other):
             await eventually(hidden.addresses)
             yield relay, hidden, other
 
@@ -93,7 +93,7 @@ async def test_a_node_without_a_listener_is_reached_through_its_relay() -> None:
 
 async def test_gossip_goes_through_a_circuit() -> None:
     async with relayed() as (_relay, hidden, other):
-        ear = Ear()
+        ear = RecordingValidator()
         hidden.on_gossip(ear)
         await hidden.subscribe(TOPIC)
         await other.subscribe(TOPIC)
@@ -105,16 +105,16 @@ async def test_gossip_goes_through_a_circuit() -> None:
 
 @pytest.mark.slow
 async def test_a_circuit_is_dialled_again_when_the_relay_comes_back() -> None:
-    first = new("relay")
-    async with up(first):
+    first = new_network("relay")
+    async with running(first):
         address = first.addresses()[0]
-    hidden, other = new("hidden", listens=False, relays=(address,)), new("other")
-    async with up(hidden, other):
+    hidden, other = new_network("hidden", listens=False, relays=(address,)), new_network("other")
+    async with running(hidden, other):
         for joins in (True, False):
             listening = [address.partition("/p2p/")[0]]
             relay = Libp2pNetwork(sha256(b"relay").digest(), listening)
             relay.relay_for(lambda _peer: True)
-            async with up(relay):
+            async with running(relay):
                 await eventually(hidden.addresses)
                 if joins:
                     await other.connect(hidden.addresses()[0])
@@ -140,9 +140,11 @@ async def test_a_relayed_peer_leaves_the_peer_list_when_this_node_closes_the_cir
 
 @pytest.mark.slow
 async def test_a_relay_serves_only_the_peers_it_allows() -> None:
-    friend, stranger, other = (new(name, listens=False) for name in ("friend", "stranger", "other"))
-    relay = new("relay", serves=lambda peer: peer == friend.peer_id)
-    async with up(relay, friend, stranger, other):
+    friend, stranger, other = (
+        new_network(name, listens=False) for name in ("friend", "stranger", "other")
+    )
+    relay = new_network("relay", serves=lambda peer: peer == friend.peer_id)
+    async with running(relay, friend, stranger, other):
         statuses = []
         for node in (friend, stranger):
             await node.connect(relay.addresses()[0])
@@ -160,8 +162,8 @@ async def test_a_relay_serves_only_the_peers_it_allows() -> None:
 @pytest.mark.slow
 async def test_a_relay_cannot_connect_a_dialler_to_an_impostor() -> None:
     async with relayed() as (relay, hidden, other):
-        impostor = new("impostor", listens=False, relays=(relay.addresses()[0],))
-        async with up(impostor):
+        impostor = new_network("impostor", listens=False, relays=(relay.addresses()[0],))
+        async with running(impostor):
             await eventually(impostor.addresses)
             call = relay._relay.service._call
 
@@ -232,7 +234,7 @@ async def test_a_peer_can_still_use_a_relay_after_sending_it_a_malformed_request
 
 
 async def test_a_malformed_relay_response_leaks_no_stream() -> None:
-    relay, other = new("relay"), new("other", listens=False)
+    relay, other = new_network("relay"), new_network("other", listens=False)
     gone = trio.Event()
 
     async def send_garbage(stream: Stream) -> None:
@@ -243,7 +245,7 @@ async def test_a_malformed_relay_response_leaks_no_stream() -> None:
         gone.set()
 
     relay.handle(HOP, send_garbage)
-    async with up(relay, other):
+    async with running(relay, other):
         hidden = Libp2pNetwork(sha256(b"hidden").digest(), [])
         with pytest.raises(LocalError, match=r"Could not use .* as a relay"):
             await other.connect(f"{relay.addresses()[0]}/p2p-circuit/p2p/{hidden.peer_id}")
@@ -277,13 +279,13 @@ async def test_a_blocked_peer_cannot_connect_through_a_relay() -> None:
 
 
 async def test_a_malformed_circuit_address_is_a_usage_error() -> None:
-    a = new("a")
-    async with up(a):
-        relay = f"/ip4/127.0.0.1/tcp/1/p2p/{new('b').peer_id}"
+    a = new_network("a")
+    async with running(a):
+        relay = f"/ip4/127.0.0.1/tcp/1/p2p/{new_network('b').peer_id}"
         for text in (
             f"{relay}/p2p-circuit/p2p/nobody",
             f"{relay}/p2p-circuit",
-            f"/p2p-circuit/p2p/{new('c').peer_id}",
+            f"/p2p-circuit/p2p/{new_network('c').peer_id}",
             f"{relay}/p2p-circuit/p2p/{a.peer_id}",
         ):
             with pytest.raises(UsageError):
@@ -297,28 +299,28 @@ def connect_to(peer: PeerId) -> HopMessage:
     return HopMessage(type=HopMessage.CONNECT, peer=named)
 
 
-class Hidden:
+class RelayedNetworkFactory:
     """Creates libp2p nodes that have no listener and are reachable only through one relay."""
 
     def __init__(self, relay: str) -> None:
         self._relay = relay
 
     def node(self, name: str) -> Libp2pNetwork:
-        return new(name, listens=False, relays=(self._relay,))
+        return new_network(name, listens=False, relays=(self._relay,))
 
-    def again(self, address: str) -> Libp2pNetwork:
+    def recreate(self, address: str) -> Libp2pNetwork:
         raise NotImplementedError(address)
 
 
 @pytest.mark.slow
 async def test_two_nodes_without_listeners_join_by_invite_and_trade() -> None:
-    relay = new("relay", serves=lambda _peer: True)
-    async with up(relay), street(Hidden(relay.addresses()[0])) as here:
+    relay = new_network("relay", serves=lambda _peer: True)
+    async with running(relay), street(RelayedNetworkFactory(relay.addresses()[0])) as here:
         ann, bea = (Household(here, name, HOME, NETWORK_ID) for name in ("ann", "bea"))
         for one in (ann, bea):
-            one.network = here.maker.node(one.name)
-            one.scope, one.gone = trio.CancelScope(), trio.Event()
-            await here.nursery.start(one._live)
+            one.network = here.network_factory.node(one.name)
+            one.scope, one.stopped = trio.CancelScope(), trio.Event()
+            await here.nursery.start(one._run)
             await eventually(one.network.addresses)
         invite = ann.participant.joining.invite(HOME, "ann")
         assert all("/p2p-circuit/" in address for address in invite.addresses)
@@ -329,4 +331,4 @@ async def test_two_nodes_without_listeners_join_by_invite_and_trade() -> None:
         trade = (await bea.participant.trading.trade_service.propose(lot, BRAKE_FLUID["amount"])).id
         await eventually(lambda: ann.trade(trade) is not None)
         await ann.participant.trading.trade_service.accept(trade)
-        await bea.sees(trade, TradeState.CONFIRMED)
+        await bea.wait_for_trade(trade, TradeState.CONFIRMED)

@@ -7,14 +7,14 @@ from libp2p.peer.envelope import unmarshal_envelope
 from libp2p.peer.id import ID
 from libp2p.relay.circuit_v2.pb.circuit_pb2 import HopMessage, Reservation, Voucher
 from multiaddr import Multiaddr
-from tests.node.net_libp2p.test_relay import new, up
+from tests.node.net_libp2p.test_relay import new_network, running
 
 from passby.node.net_libp2p import Libp2pNetwork, host
 from passby.node.net_libp2p.circuit import HOP, RelayStream
 
 
 async def reserve(relay: Libp2pNetwork, client: Libp2pNetwork) -> Reservation:
-    async with up(relay, client):
+    async with running(relay, client):
         await client.connect(relay.addresses()[0])
         hop = RelayStream(await client.open_stream(relay.peer_id, HOP))
         await hop.send(HopMessage(type=HopMessage.RESERVE))
@@ -22,7 +22,10 @@ async def reserve(relay: Libp2pNetwork, client: Libp2pNetwork) -> Reservation:
 
 
 async def test_a_reservation_has_the_public_addresses_and_a_signed_voucher() -> None:
-    relay, client = new("relay", serves=lambda _peer: True), new("client", listens=False)
+    relay, client = (
+        new_network("relay", serves=lambda _peer: True),
+        new_network("client", listens=False),
+    )
     public = "/ip4/93.184.216.34/tcp/4411"  # only announced, never dialled
     relay.public_addresses = lambda: [public, f"{public}/p2p/{client.peer_id}/p2p-circuit"]
     reservation = await reserve(relay, client)
@@ -41,7 +44,10 @@ async def test_a_reservation_does_not_reveal_the_relays_other_interfaces(
 ) -> None:
     vpn = "/ip4/93.184.216.34/tcp/4411"  # never dialled
     monkeypatch.setattr(host, "expand_wildcard", lambda address: [address, vpn])
-    relay, client = new("relay", serves=lambda _peer: True), new("client", listens=False)
+    relay, client = (
+        new_network("relay", serves=lambda _peer: True),
+        new_network("client", listens=False),
+    )
     reservation = await reserve(relay, client)
     assert reservation.expire
     assert not reservation.addrs

@@ -10,10 +10,17 @@ from contextlib import asynccontextmanager
 import pytest
 import trio
 from tests.node.net_libp2p.delaying_proxy import delayed
-from tests.node.net_libp2p.test_relay import ECHO, TOPIC, Hidden, new, relayed, up
-from tests.node.networks import Ear, eventually, read_all
+from tests.node.net_libp2p.test_relay import (
+    ECHO,
+    TOPIC,
+    RelayedNetworkFactory,
+    new_network,
+    relayed,
+    running,
+)
+from tests.node.networks import RecordingValidator, eventually, read_all
 from tests.node.street import BRAKE_FLUID, HOME, Household, Street, street
-from tests.node.sync.test_quotas import head, held, list_many
+from tests.node.sync.test_quotas import head, list_many, stored_count
 
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.limits import UNVOUCHED_ENTRIES
@@ -52,11 +59,11 @@ async def pair() -> AsyncIterator[tuple[Libp2pNetwork, Libp2pNetwork]]:
 @asynccontextmanager
 async def distant_pair() -> AsyncIterator[tuple[Libp2pNetwork, Libp2pNetwork]]:
     """Yield two nodes that are connected through a relay, with a round trip of 40 ms."""
-    relay = new("relay", serves=lambda _peer: True)
-    async with up(relay), delayed(relay.addresses()[0], 0.01) as address:
-        target = new("target", listens=False, relays=(address,))
-        source = new("source", listens=False)
-        async with up(target, source):
+    relay = new_network("relay", serves=lambda _peer: True)
+    async with running(relay), delayed(relay.addresses()[0], 0.01) as address:
+        target = new_network("target", listens=False, relays=(address,))
+        source = new_network("source", listens=False)
+        async with running(target, source):
             await eventually(target.addresses)
             await source.connect(target.addresses()[0])
             await eventually(lambda: source.peer_id in target.peers())
@@ -103,7 +110,7 @@ async def test_concurrent_streams_from_both_ends_outlive_their_circuits(
 
 async def test_gossip_flows_both_ways_after_the_relay_circuit_is_replaced_many_times() -> None:
     async with pair() as nodes:
-        ears = [Ear(), Ear()]
+        ears = [RecordingValidator(), RecordingValidator()]
         for node, ear in zip(nodes, ears, strict=True):
             node.on_gossip(ear)
             await node.subscribe(TOPIC)
@@ -118,7 +125,7 @@ async def test_gossip_flows_both_ways_after_the_relay_circuit_is_replaced_many_t
 @pytest.mark.slow
 async def test_a_burst_of_gossip_does_not_break_the_circuit() -> None:
     async with distant_pair() as (source, target):
-        ear = Ear()
+        ear = RecordingValidator()
         source.on_gossip(ear)
         await source.subscribe(TOPIC)
         await target.subscribe(TOPIC)
@@ -183,10 +190,12 @@ async def test_duplicate_relay_circuits_between_two_peers_are_reduced_to_one(
     monkeypatch.setattr(relay_service, "RELAY_CIRCUIT_S", 3)
     monkeypatch.setattr(circuit_replacement, "RELAY_CIRCUIT_WORN", 0.5)
     monkeypatch.setattr(circuit_replacement, "RELAY_CIRCUIT_LEAST_S", 0.3)
-    relay = new("relay", serves=lambda _peer: True)
-    async with up(relay):
-        ann, ben = (Hidden(relay.addresses()[0]).node(name) for name in ("ann", "ben"))
-        async with up(ann, ben):
+    relay = new_network("relay", serves=lambda _peer: True)
+    async with running(relay):
+        ann, ben = (
+            RelayedNetworkFactory(relay.addresses()[0]).node(name) for name in ("ann", "ben")
+        )
+        async with running(ann, ben):
             await eventually(lambda: ann.addresses() and ben.addresses())
             await ann._dial(ben.addresses()[0])
             await ben._dial(ann.addresses()[0])
@@ -217,10 +226,13 @@ async def test_small_messages_pass_while_a_download_waits_for_the_rate_limit(
 
 
 async def test_a_stream_moves_to_a_direct_connection() -> None:
-    relay = new("relay", serves=lambda _peer: True)
-    async with up(relay):
-        target, source = new("target", relays=(relay.addresses()[0],)), new("source", listens=False)
-        async with up(target, source):
+    relay = new_network("relay", serves=lambda _peer: True)
+    async with running(relay):
+        target, source = (
+            new_network("target", relays=(relay.addresses()[0],)),
+            new_network("source", listens=False),
+        )
+        async with running(target, source):
             await eventually(lambda: len(target.addresses()) == 2)
             direct, circuit = target.addresses()
             await source.connect(circuit)
@@ -289,16 +301,16 @@ async def test_a_large_backup_is_not_sent_through_a_limited_relay() -> None:
 
 @asynccontextmanager
 async def hidden_street() -> AsyncIterator[Street]:
-    relay = new("relay", serves=lambda _peer: True)
-    async with up(relay), street(Hidden(relay.addresses()[0])) as here:
+    relay = new_network("relay", serves=lambda _peer: True)
+    async with running(relay), street(RelayedNetworkFactory(relay.addresses()[0])) as here:
         yield here
 
 
 async def move_in(here: Street, name: str) -> Household:
     household = Household(here, name, HOME, NETWORK_ID)
-    household.network = here.maker.node(name)
-    household.scope, household.gone = trio.CancelScope(), trio.Event()
-    await here.nursery.start(household._live)
+    household.network = here.network_factory.node(name)
+    household.scope, household.stopped = trio.CancelScope(), trio.Event()
+    await here.nursery.start(household._run)
     await eventually(household.network.addresses)
     return household
 
@@ -316,14 +328,14 @@ async def test_relayed_peers_sync_the_full_chain_after_a_vouch_and_can_trade(
         lot = await ann.list()
         await ben.join(ann)
         await eventually(lambda: ben.has_lot(lot))
-        assert held(ben, ann) == UNVOUCHED_ENTRIES
+        assert stored_count(ben, ann) == UNVOUCHED_ENTRIES
         since_s = ben.network.connected_since()[ann.network.peer_id]
         await ben.vouch(ann)
         await eventually(lambda: len(ben.participant.market.offers) == count)
         trade = (await ben.participant.trading.trade_service.propose(lot, BRAKE_FLUID["amount"])).id
         await eventually(lambda: ann.trade(trade) is not None)
         await ann.participant.trading.trade_service.accept(trade)
-        await ben.sees(trade, TradeState.CONFIRMED)
+        await ben.wait_for_trade(trade, TradeState.CONFIRMED)
         has_stayed = ben.network.connected_since().get(ann.network.peer_id) == since_s
         assert has_stayed is not is_older
 
@@ -361,4 +373,4 @@ async def test_an_older_peer_syncs_a_chain_whose_batches_exceed_the_circuit_byte
         assert not ben.participant.chains.packed_run(ann.author, 2, 101, STOCK_BYTES)
         await cas.join(ben)
         await eventually(lambda: head(cas, ann) == 101)
-        assert held(cas, ann) == 101
+        assert stored_count(cas, ann) == 101

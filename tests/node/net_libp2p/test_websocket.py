@@ -12,7 +12,7 @@ import pytest
 import trio
 import trio.testing
 from tests.node.networks import echo, eventually, read_all
-from tests.node.web.own_certificate import write_certificate
+from tests.node.web.self_signed_certificate import write_certificate
 
 from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.net_libp2p.websocket_listener import UPGRADES_MAX, client_address

@@ -9,7 +9,15 @@ from itertools import pairwise
 import pytest
 import trio
 import trio.testing
-from tests.node.networks import Ear, Libp2pMaker, Maker, MemoryMaker, echo, eventually, read_all
+from tests.node.networks import (
+    Libp2pNetworkFactory,
+    MemoryNetworkFactory,
+    NetworkFactory,
+    RecordingValidator,
+    echo,
+    eventually,
+    read_all,
+)
 
 from passby.node.network import limits
 from passby.node.network.blocklist import Block
@@ -30,8 +38,8 @@ TOPIC = "passby/test"
 
 
 @pytest.fixture(params=["memory", "libp2p"])
-def maker(request: pytest.FixtureRequest) -> Maker:
-    return MemoryMaker() if request.param == "memory" else Libp2pMaker()
+def maker(request: pytest.FixtureRequest) -> NetworkFactory:
+    return MemoryNetworkFactory() if request.param == "memory" else Libp2pNetworkFactory()
 
 
 @asynccontextmanager
@@ -43,7 +51,7 @@ async def running(*networks: Network) -> AsyncIterator[None]:
 
 
 @asynccontextmanager
-async def pair(maker: Maker) -> AsyncIterator[tuple[Network, Network]]:
+async def pair(maker: NetworkFactory) -> AsyncIterator[tuple[Network, Network]]:
     """Yield two connected nodes. The second serves an echo protocol."""
     a, b = maker.node("a"), maker.node("b")
     b.handle(ECHO, echo)
@@ -63,7 +71,9 @@ def pop_events(network: Network) -> list[NetEvent]:
             return events
 
 
-async def test_connect_returns_the_peer_and_both_ends_know_each_other(maker: Maker) -> None:
+async def test_connect_returns_the_peer_and_both_ends_know_each_other(
+    maker: NetworkFactory,
+) -> None:
     a, b = maker.node("a"), maker.node("b")
     async with running(a, b):
         (address,) = b.addresses()
@@ -77,7 +87,7 @@ async def test_connect_returns_the_peer_and_both_ends_know_each_other(maker: Mak
         assert pop_events(a) == []
 
 
-async def test_an_invalid_address_is_a_usage_error(maker: Maker) -> None:
+async def test_an_invalid_address_is_a_usage_error(maker: NetworkFactory) -> None:
     a = maker.node("a")
     async with running(a):
         for text in ("", "nonsense", "/p2p/", "/ip4/127.0.0.1/tcp/1", a.addresses()[0], "\0"):
@@ -85,7 +95,7 @@ async def test_an_invalid_address_is_a_usage_error(maker: Maker) -> None:
                 await a.connect(text)
 
 
-async def test_dialling_an_offline_peer_is_a_local_error_with_a_hint(maker: Maker) -> None:
+async def test_dialling_an_offline_peer_is_a_local_error_with_a_hint(maker: NetworkFactory) -> None:
     a, b = maker.node("a"), maker.node("b")
     async with running(a):
         async with running(b):
@@ -96,7 +106,9 @@ async def test_dialling_an_offline_peer_is_a_local_error_with_a_hint(maker: Make
         assert a.peers() == {}
 
 
-async def test_data_sent_to_an_echo_handler_comes_back_on_the_same_stream(maker: Maker) -> None:
+async def test_data_sent_to_an_echo_handler_comes_back_on_the_same_stream(
+    maker: NetworkFactory,
+) -> None:
     async with pair(maker) as (a, b):
         stream = await a.open_stream(b.peer_id, ECHO)
         assert (stream.peer, stream.protocol) == (b.peer_id, ECHO)
@@ -106,7 +118,7 @@ async def test_data_sent_to_an_echo_handler_comes_back_on_the_same_stream(maker:
         assert await stream.receive_some() == b""
 
 
-async def test_a_mebibyte_is_echoed_intact(maker: Maker) -> None:
+async def test_a_mebibyte_is_echoed_intact(maker: NetworkFactory) -> None:
     async with pair(maker) as (a, b):
         stream = await a.open_stream(b.peer_id, ECHO)
         sent = bytes(range(256)) * 4096
@@ -120,7 +132,7 @@ async def test_a_mebibyte_is_echoed_intact(maker: Maker) -> None:
             assert await read_all(stream) == sent
 
 
-async def test_writes_of_two_tasks_do_not_interleave(maker: Maker) -> None:
+async def test_writes_of_two_tasks_do_not_interleave(maker: NetworkFactory) -> None:
     a, b = maker.node("a"), maker.node("b")
     got: list[bytes] = []
 
@@ -139,7 +151,7 @@ async def test_writes_of_two_tasks_do_not_interleave(maker: Maker) -> None:
         assert got[0] in (b"x" * size + b"y" * size, b"y" * size + b"x" * size)
 
 
-async def test_a_read_returns_at_most_the_requested_number_of_bytes(maker: Maker) -> None:
+async def test_a_read_returns_at_most_the_requested_number_of_bytes(maker: NetworkFactory) -> None:
     async with pair(maker) as (a, b):
         stream = await a.open_stream(b.peer_id, ECHO)
         await stream.send_all(b"0123456789")
@@ -151,7 +163,7 @@ async def test_a_read_returns_at_most_the_requested_number_of_bytes(maker: Maker
         assert max(map(len, pieces)) <= 4
 
 
-async def test_a_cancelled_read_loses_nothing(maker: Maker) -> None:
+async def test_a_cancelled_read_loses_nothing(maker: NetworkFactory) -> None:
     async with pair(maker) as (a, b):
         stream = await a.open_stream(b.peer_id, ECHO)
         with trio.move_on_after(0.02) as patience:
@@ -162,7 +174,7 @@ async def test_a_cancelled_read_loses_nothing(maker: Maker) -> None:
 
 
 async def test_a_stream_reset_raises_a_gone_error_at_both_ends_without_penalising_the_peer(
-    maker: Maker,
+    maker: NetworkFactory,
 ) -> None:
     a, b = maker.node("a"), maker.node("b")
     seen: list[RemoteError] = []
@@ -189,7 +201,7 @@ async def test_a_stream_reset_raises_a_gone_error_at_both_ends_without_penalisin
         assert b.peers()[a.peer_id].score == 0
 
 
-async def test_a_local_reset_wakes_a_blocked_reader(maker: Maker) -> None:
+async def test_a_local_reset_wakes_a_blocked_reader(maker: NetworkFactory) -> None:
     a, b = maker.node("a"), maker.node("b")
     b.handle(ECHO, echo)
     async with running(a, b):
@@ -209,7 +221,7 @@ async def test_a_local_reset_wakes_a_blocked_reader(maker: Maker) -> None:
         assert heard[0].code is Code.GONE
 
 
-async def test_a_write_cancelled_halfway_resets_only_its_own_stream(maker: Maker) -> None:
+async def test_a_write_cancelled_halfway_resets_only_its_own_stream(maker: NetworkFactory) -> None:
     a, b = maker.node("a"), maker.node("b")
     begun, never = trio.Event(), trio.Event()
 
@@ -234,14 +246,14 @@ async def test_a_write_cancelled_halfway_resets_only_its_own_stream(maker: Maker
         assert await other.receive_some() == b"still here"
 
 
-async def test_an_unsupported_protocol_is_refused(maker: Maker) -> None:
+async def test_an_unsupported_protocol_is_refused(maker: NetworkFactory) -> None:
     async with pair(maker) as (a, b):
         with pytest.raises(RemoteError) as caught:
             await a.open_stream(b.peer_id, "/passby/unheard-of/9")
         assert (caught.value.code, caught.value.penalty) == (Code.VERSION, 0)
 
 
-async def test_opening_a_stream_to_an_unconnected_peer_raises_gone(maker: Maker) -> None:
+async def test_opening_a_stream_to_an_unconnected_peer_raises_gone(maker: NetworkFactory) -> None:
     a, b = maker.node("a"), maker.node("b")
     async with running(a, b):
         with pytest.raises(RemoteError) as caught:
@@ -250,7 +262,7 @@ async def test_opening_a_stream_to_an_unconnected_peer_raises_gone(maker: Maker)
 
 
 async def test_opening_a_stream_after_shutdown_raises_gone(
-    maker: Maker,
+    maker: NetworkFactory,
 ) -> None:
     async with pair(maker) as (a, b):
         pass
@@ -259,7 +271,9 @@ async def test_opening_a_stream_after_shutdown_raises_gone(
     assert (caught.value.code, caught.value.penalty) == (Code.GONE, 0)
 
 
-async def test_a_disconnect_is_seen_at_both_ends_and_ends_the_streams(maker: Maker) -> None:
+async def test_a_disconnect_is_seen_at_both_ends_and_ends_the_streams(
+    maker: NetworkFactory,
+) -> None:
     async with pair(maker) as (a, b):
         pop_events(a), pop_events(b)
         stream = await a.open_stream(b.peer_id, ECHO)
@@ -273,14 +287,14 @@ async def test_a_disconnect_is_seen_at_both_ends_and_ends_the_streams(maker: Mak
 
 
 @pytest.mark.slow
-async def test_a_peer_that_returns_on_its_port_is_redialled(maker: Maker) -> None:
+async def test_a_peer_that_returns_on_its_port_is_redialled(maker: NetworkFactory) -> None:
     a, b = maker.node("a"), maker.node("b")
     async with running(a):
         async with running(b):
             address = b.addresses()[0]
             await a.connect(address)
         await eventually(lambda: not a.peers())
-        async with running(maker.again(address)):
+        async with running(maker.recreate(address)):
             await eventually(lambda: b.peer_id in a.peers())
         await eventually(lambda: not a.peers())
         kinds = [type(event) for event in pop_events(a)]
@@ -288,7 +302,7 @@ async def test_a_peer_that_returns_on_its_port_is_redialled(maker: Maker) -> Non
 
 
 @pytest.mark.slow
-async def test_a_peer_disconnected_on_purpose_is_not_redialled(maker: Maker) -> None:
+async def test_a_peer_disconnected_on_purpose_is_not_redialled(maker: NetworkFactory) -> None:
     async with pair(maker) as (a, b):
         await a.disconnect(b.peer_id)
         await eventually(lambda: not b.peers())
@@ -297,7 +311,7 @@ async def test_a_peer_disconnected_on_purpose_is_not_redialled(maker: Maker) -> 
         assert a.peers() == {}
 
 
-async def test_an_unblocked_or_unbanned_peer_is_redialled(maker: Maker) -> None:
+async def test_an_unblocked_or_unbanned_peer_is_redialled(maker: NetworkFactory) -> None:
     async with pair(maker) as (a, b):
         blocked = a.gate.blocked
         blocked.add(Block("peer", b.peer_id, 1))
@@ -313,7 +327,7 @@ async def test_an_unblocked_or_unbanned_peer_is_redialled(maker: Maker) -> None:
 async def test_a_peer_unblocked_after_a_long_time_is_redialled_at_once(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
-    async with pair(MemoryMaker()) as (a, b):
+    async with pair(MemoryNetworkFactory()) as (a, b):
         blocked = a.gate.blocked
         blocked.add(Block("peer", b.peer_id, 1))
         await trio.sleep(3600)
@@ -324,7 +338,7 @@ async def test_a_peer_unblocked_after_a_long_time_is_redialled_at_once(
 
 
 @asynccontextmanager
-async def line(maker: Maker, *judges: Ear) -> AsyncIterator[list[Network]]:
+async def line(maker: NetworkFactory, *judges: RecordingValidator) -> AsyncIterator[list[Network]]:
     """Yield nodes connected in a line, each subscribed with its own gossip validator."""
     nodes = [maker.node(f"n{i}") for i in range(len(judges))]
     async with running(*nodes):
@@ -336,18 +350,20 @@ async def line(maker: Maker, *judges: Ear) -> AsyncIterator[list[Network]]:
         yield nodes
 
 
-async def test_gossip_is_forwarded_through_an_intermediate_node_exactly_once(maker: Maker) -> None:
-    ears = [Ear(), Ear(), Ear()]
+async def test_gossip_is_forwarded_through_an_intermediate_node_exactly_once(
+    maker: NetworkFactory,
+) -> None:
+    ears = [RecordingValidator(), RecordingValidator(), RecordingValidator()]
     async with line(maker, *ears) as (first, middle, _):
         await first.publish(TOPIC, b"news")
         await eventually(ears[2].data)
         assert ears[0].data() == []
-        assert ears[1].heard == [(TOPIC, b"news", first.peer_id)]
-        assert ears[2].heard == [(TOPIC, b"news", middle.peer_id)]
+        assert ears[1].calls == [(TOPIC, b"news", first.peer_id)]
+        assert ears[2].calls == [(TOPIC, b"news", middle.peer_id)]
 
 
-async def test_a_burst_of_gossip_is_delivered_completely(maker: Maker) -> None:
-    ears = [Ear(), Ear()]
+async def test_a_burst_of_gossip_is_delivered_completely(maker: NetworkFactory) -> None:
+    ears = [RecordingValidator(), RecordingValidator()]
     async with line(maker, *ears) as (first, _):
         await first.publish(TOPIC, b"0")
         await eventually(ears[1].data)
@@ -359,9 +375,9 @@ async def test_a_burst_of_gossip_is_delivered_completely(maker: Maker) -> None:
 
 @pytest.mark.parametrize("verdict", [GossipVerdict.IGNORE, GossipVerdict.REJECT])
 async def test_ignored_or_rejected_gossip_is_not_forwarded(
-    maker: Maker, verdict: GossipVerdict
+    maker: NetworkFactory, verdict: GossipVerdict
 ) -> None:
-    ears = [Ear(), Ear(), Ear()]
+    ears = [RecordingValidator(), RecordingValidator(), RecordingValidator()]
     async with line(maker, *ears) as (first, middle, _):
         await first.publish(TOPIC, b"good")
         await eventually(ears[2].data)
@@ -377,20 +393,22 @@ async def test_ignored_or_rejected_gossip_is_not_forwarded(
         assert score < 0 if verdict is GossipVerdict.REJECT else score == 0
 
 
-async def test_a_heavily_penalised_peer_is_disconnected_and_cannot_be_dialled(maker: Maker) -> None:
-    ears = [Ear(), Ear(GossipVerdict.REJECT)]
+async def test_a_heavily_penalised_peer_is_disconnected_and_cannot_be_dialled(
+    maker: NetworkFactory,
+) -> None:
+    ears = [RecordingValidator(), RecordingValidator(GossipVerdict.REJECT)]
     async with line(maker, *ears) as (first, second):
         for n in range(4):
             await first.publish(TOPIC, b"bad %d" % n)
-        await eventually(lambda: len(ears[1].heard) == 4)
+        await eventually(lambda: len(ears[1].calls) == 4)
         second.penalise(first.peer_id, 100)
         await eventually(lambda: not second.peers())
         with pytest.raises(LocalError):
             await second.connect(first.addresses()[0])
 
 
-async def test_no_messages_arrive_after_unsubscribing(maker: Maker) -> None:
-    ears = [Ear(), Ear()]
+async def test_no_messages_arrive_after_unsubscribing(maker: NetworkFactory) -> None:
+    ears = [RecordingValidator(), RecordingValidator()]
     async with line(maker, *ears) as (first, second):
         await second.subscribe("passby/other")
         await first.publish(TOPIC, b"one")
@@ -404,7 +422,7 @@ async def test_no_messages_arrive_after_unsubscribing(maker: Maker) -> None:
 
 
 async def test_an_exception_in_a_handler_resets_only_its_stream(
-    maker: Maker, caplog: pytest.LogCaptureFixture
+    maker: NetworkFactory, caplog: pytest.LogCaptureFixture
 ) -> None:
     a, b = maker.node("a"), maker.node("b")
 
@@ -433,16 +451,16 @@ async def test_an_exception_in_a_handler_resets_only_its_stream(
 
 
 async def test_an_exception_in_a_gossip_validator_ignores_only_that_message(
-    maker: Maker, caplog: pytest.LogCaptureFixture
+    maker: NetworkFactory, caplog: pytest.LogCaptureFixture
 ) -> None:
-    class Broken(Ear):
+    class Broken(RecordingValidator):
         def __call__(self, topic: str, data: bytes, sender: str) -> GossipVerdict:
             super().__call__(topic, data, sender)
             if data == b"one":
                 raise ZeroDivisionError("a bug")
             return self.verdict
 
-    ears = [Ear(), Broken(), Ear()]
+    ears = [RecordingValidator(), Broken(), RecordingValidator()]
     async with line(maker, *ears) as (first, middle, _):
         # A message published before the last node's subscription is known arrives a heartbeat
         # later.
@@ -458,7 +476,7 @@ async def test_an_exception_in_a_gossip_validator_ignores_only_that_message(
 
 
 async def test_streams_beyond_the_limit_are_refused_and_the_others_keep_working(
-    maker: Maker,
+    maker: NetworkFactory,
 ) -> None:
     a, b = maker.node("a"), maker.node("b")
     held = trio.Event()
@@ -501,7 +519,9 @@ async def eventually_opens(network: Network, peer: str) -> None:
                 return
 
 
-async def test_shutdown_with_open_streams_and_running_handlers_is_clean(maker: Maker) -> None:
+async def test_shutdown_with_open_streams_and_running_handlers_is_clean(
+    maker: NetworkFactory,
+) -> None:
     a, b = maker.node("a"), maker.node("b")
 
     async def hold(stream: Stream) -> None:
@@ -523,13 +543,15 @@ async def test_shutdown_with_open_streams_and_running_handlers_is_clean(maker: M
     )
 
 
-async def test_an_exception_in_the_run_block_propagates_unchanged(maker: Maker) -> None:
+async def test_an_exception_in_the_run_block_propagates_unchanged(maker: NetworkFactory) -> None:
     with pytest.raises(ZeroDivisionError):
         async with maker.node("a").run():
             raise ZeroDivisionError
 
 
-async def test_a_cancelled_network_shuts_down_and_cannot_be_run_again(maker: Maker) -> None:
+async def test_a_cancelled_network_shuts_down_and_cannot_be_run_again(
+    maker: NetworkFactory,
+) -> None:
     a = maker.node("a")
     with trio.CancelScope() as scope:
         async with a.run():

@@ -58,7 +58,7 @@ class Node:
         return self.network.addresses()[0]
 
 
-def make(
+def make_node(
     name: str,
     ip: str = "127.0.0.1",
     cell: int = HERE,
@@ -76,7 +76,7 @@ def make(
 
 
 @asynccontextmanager
-async def up(*nodes: Node) -> AsyncIterator[None]:
+async def running(*nodes: Node) -> AsyncIterator[None]:
     async with AsyncExitStack() as stack:
         for node in nodes:
             await stack.enter_async_context(node.network.run())
@@ -93,13 +93,13 @@ async def connect_all(hub: Node, others: Sequence[Node]) -> None:
 @pytest.mark.slow
 async def test_peer_exchange_shares_only_peers_in_the_same_cell_that_agree_to_be_shared() -> None:
     hub, ann, bea, shy, far = (
-        make("hub"),
-        make("ann"),
-        make("bea"),
-        make("shy"),
-        make("far", cell=FAR),
+        make_node("hub"),
+        make_node("ann"),
+        make_node("bea"),
+        make_node("shy"),
+        make_node("far", cell=FAR),
     )
-    async with up(hub, ann, bea, shy, far):
+    async with running(hub, ann, bea, shy, far):
         shy.own.clear()
         await connect_all(hub, [ann, bea, shy, far])
         for node in (bea, shy, far):
@@ -114,9 +114,9 @@ async def test_peer_exchange_shares_only_peers_in_the_same_cell_that_agree_to_be
 
 
 async def test_a_disconnected_peer_is_no_longer_shared() -> None:
-    hub, ann, bea = make("hub"), make("ann"), make("bea")
-    async with up(hub, ann):
-        async with up(bea):
+    hub, ann, bea = make_node("hub"), make_node("ann"), make_node("bea")
+    async with running(hub, ann):
+        async with running(bea):
             await connect_all(hub, [ann, bea])
             await bea.exchange.ask(hub.peer_id)
         await eventually(lambda: bea.peer_id not in hub.network.peers())
@@ -125,8 +125,8 @@ async def test_a_disconnected_peer_is_no_longer_shared() -> None:
 
 @pytest.mark.slow
 async def test_a_claimed_address_that_differs_from_the_observed_one_is_not_shared() -> None:
-    hub, ann, ben, liar = make("hub"), make("ann"), make("ben"), make("liar")
-    async with up(hub, ann, ben, liar):
+    hub, ann, ben, liar = make_node("hub"), make_node("ann"), make_node("ben"), make_node("liar")
+    async with running(hub, ann, ben, liar):
         await connect_all(hub, [ann, ben, liar])
         liar.own[:] = [
             f"/ip4/203.0.113.9/tcp/80/p2p/{liar.peer_id}",
@@ -142,7 +142,7 @@ async def test_a_claimed_address_that_differs_from_the_observed_one_is_not_share
 
 
 async def test_fake_peers_from_one_source_are_accepted_at_a_limited_rate() -> None:
-    node, liar = make("node"), make("liar")
+    node, liar = make_node("node"), make_node("liar")
     ids = [Libp2pNetwork(sha256(b"%d" % n).digest(), []).peer_id for n in range(20)]
     told = 0
 
@@ -157,7 +157,7 @@ async def test_fake_peers_from_one_source_are_accepted_at_a_limited_rate() -> No
         await stream.send_all(encode_uvarint(len(packed)) + packed)
 
     liar.network.handle(EXCHANGE_PROTOCOL, lie)
-    async with up(node, liar):
+    async with running(node, liar):
         await connect_all(liar, [node])
         taken = 0
         for _ in range(10):
@@ -172,13 +172,13 @@ async def test_fake_peers_from_one_source_are_accepted_at_a_limited_rate() -> No
     [b"", b"\xc0", encode(["x"] * 99), encode([1]), encode(["x" * 300]), bytes(FRAME_MAX)],
 )
 async def test_a_malformed_response_is_a_remote_error(answer: bytes) -> None:
-    node, liar = make("node"), make("liar")
+    node, liar = make_node("node"), make_node("liar")
 
     async def lie(stream: Stream) -> None:
         await stream.send_all(encode_uvarint(len(answer)) + answer)
 
     liar.network.handle(EXCHANGE_PROTOCOL, lie)
-    async with up(node, liar):
+    async with running(node, liar):
         await connect_all(liar, [node])
         with pytest.raises(RemoteError):
             await node.exchange.ask(liar.peer_id)
@@ -186,8 +186,8 @@ async def test_a_malformed_response_is_a_remote_error(answer: bytes) -> None:
 
 
 async def test_requests_over_the_rate_limit_get_empty_responses() -> None:
-    hub, ann, bea = make("hub"), make("ann"), make("bea")
-    async with up(hub, ann, bea):
+    hub, ann, bea = make_node("hub"), make_node("ann"), make_node("bea")
+    async with running(hub, ann, bea):
         await connect_all(hub, [ann, bea])
         await bea.exchange.ask(hub.peer_id)
         taken = [await ann.exchange.ask(hub.peer_id) for _ in range(EXCHANGE_ASKS_BURST + 3)]
@@ -207,10 +207,10 @@ def test_a_lan_address_is_shared_only_within_the_same_lan() -> None:
 
 @pytest.mark.slow
 async def test_a_node_with_enough_peers_keeps_dialling_until_they_span_three_subnets() -> None:
-    me = make("me")
-    crowd = [make(f"crowd {n}", "127.0.1.1") for n in range(limits.NEIGHBOURS_WANTED)]
-    elsewhere = [make("second", "127.0.2.1"), make("third", "127.0.3.1")]
-    async with up(me, *crowd, *elsewhere):
+    me = make_node("me")
+    crowd = [make_node(f"crowd {n}", "127.0.1.1") for n in range(limits.NEIGHBOURS_WANTED)]
+    elsewhere = [make_node("second", "127.0.2.1"), make_node("third", "127.0.3.1")]
+    async with running(me, *crowd, *elsewhere):
         for node in crowd:
             me.known.tell(node.peer_id, [node.address], "")
         while me.known.candidates(me.network.peers(), 0.0):
@@ -230,18 +230,22 @@ async def test_anchors_are_dialled_first_after_a_restart(
 ) -> None:
     monkeypatch.setattr("passby.node.network.peer_selection.ANCHOR_AFTER_S", 0)
     path = tmp_path / "known.json"
-    others = [make("one", "127.0.1.1"), make("two", "127.0.2.1"), make("three", "127.0.2.2")]
-    me = make("me", path=path)
-    async with up(*others):
-        async with up(me):
+    others = [
+        make_node("one", "127.0.1.1"),
+        make_node("two", "127.0.2.1"),
+        make_node("three", "127.0.2.2"),
+    ]
+    me = make_node("me", path=path)
+    async with running(*others):
+        async with running(me):
             for other in others:
                 await me.network.connect(other.address, keep=False)
             await me.seeking.look()
         me.known.save()
         assert [one.peer for one in me.known.anchors] == [others[0].peer_id, others[1].peer_id]
-        again = make("me", path=path)
+        again = make_node("me", path=path)
         assert again.network.gate.anchors == {others[0].peer_id, others[1].peer_id}
-        async with up(again), trio.open_nursery() as nursery:
+        async with running(again), trio.open_nursery() as nursery:
             nursery.start_soon(again.seeking.run)
             await eventually(lambda: len(again.network.peers()) >= 2)
             assert {others[0].peer_id, others[1].peer_id} <= again.network.peers().keys()
@@ -253,9 +257,9 @@ async def test_inbound_peers_cannot_take_the_slots_of_outbound_ones(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("passby.node.net_libp2p.host.INBOUND_MAX", 4)
-    victim, friend = make("victim"), make("friend", "127.0.1.1")
-    flood = [make(f"flood {n}", listens=False) for n in range(12)]
-    async with up(victim, friend, *flood):
+    victim, friend = make_node("victim"), make_node("friend", "127.0.1.1")
+    flood = [make_node(f"flood {n}", listens=False) for n in range(12)]
+    async with running(victim, friend, *flood):
         await connect_all(victim, [flood[0]])
         hang_up = victim.network._links.hang_up
 
@@ -281,8 +285,8 @@ async def test_inbound_peers_cannot_take_the_slots_of_outbound_ones(
 
 
 async def test_a_peer_dials_back_and_reports_our_observed_address() -> None:
-    me, other = make("me"), make("other")
-    async with up(me, other):
+    me, other = make_node("me"), make_node("other")
+    async with running(me, other):
         await connect_all(other, [me])
         found = await me.reach.ask()
         assert found.reached is True
@@ -293,8 +297,8 @@ async def test_a_peer_dials_back_and_reports_our_observed_address() -> None:
 async def test_a_failed_dial_back_reports_the_node_as_unreachable(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    me, other = make("me"), make("other")
-    async with up(me, other):
+    me, other = make_node("me"), make_node("other")
+    async with running(me, other):
         await connect_all(other, [me])
         # A closed port stands in for a router that blocks inbound connections.
         monkeypatch.setattr(reach_module, "_port", lambda _addresses: 1)
@@ -302,22 +306,26 @@ async def test_a_failed_dial_back_reports_the_node_as_unreachable(
 
 
 async def test_peers_on_the_same_lan_cannot_determine_public_reachability() -> None:
-    me, other = make("me"), make("other")
+    me, other = make_node("me"), make_node("other")
     house = Reachability(me.network)
-    async with up(me, other):
+    async with running(me, other):
         await connect_all(other, [me])
         found = await house.ask()
         assert (found.reached, found.from_home) == (None, True)
 
 
 async def test_a_dial_back_goes_only_to_the_requester_and_is_rate_limited() -> None:
-    asker, dialler, victim = make("asker"), make("dialler"), make("victim", "127.0.9.1")
-    async with up(asker, dialler, victim):
+    asker, dialler, victim = (
+        make_node("asker"),
+        make_node("dialler"),
+        make_node("victim", "127.0.9.1"),
+    )
+    async with running(asker, dialler, victim):
         await connect_all(dialler, [asker])
         # Another node's open port at the requester's address does not count, because its id
         # differs.
-        neighbour = make("neighbour")
-        async with up(neighbour):
+        neighbour = make_node("neighbour")
+        async with running(neighbour):
             stranger_port = int(neighbour.address.split("/")[4])
             packed = stranger_port.to_bytes(2, "big")
             stream = await asker.network.open_stream(dialler.peer_id, REACH_PROTOCOL)
@@ -335,8 +343,8 @@ async def test_a_dial_back_goes_only_to_the_requester_and_is_rate_limited() -> N
 
 
 async def test_a_probe_verifies_the_peer_id_and_leaves_no_connection() -> None:
-    me, other, stranger = make("me"), make("other"), make("stranger")
-    async with up(me, other):
+    me, other, stranger = make_node("me"), make_node("other"), make_node("stranger")
+    async with running(me, other):
         await me.network.probe(other.address)
         assert not me.network.peers()
         where = other.address.partition("/p2p/")[0]
@@ -347,7 +355,7 @@ async def test_a_probe_verifies_the_peer_id_and_leaves_no_connection() -> None:
 
 
 async def test_a_confirmed_external_address_overrides_the_one_the_router_reports() -> None:
-    me = make("me")
+    me = make_node("me")
     said = [(IPv4Address("80.1.0.2"), 8080), (IPv6Address("2a0e::2"), 4411)]
     first, by_v6 = (
         f"/ip4/80.1.0.2/tcp/8080/p2p/{me.peer_id}",
@@ -366,10 +374,10 @@ async def test_scaling_the_capacity_admits_more_peers_and_hosted_guests_do_not_c
 ):
     monkeypatch.setattr("passby.node.net_libp2p.host.INBOUND_MAX", 2)
     monkeypatch.setattr("passby.node.net_libp2p.limits.CONNECTIONS_MAX", 4)
-    host = make("host")
-    clients = [make(f"client {number}", listens=False) for number in range(10)]
+    host = make_node("host")
+    clients = [make_node(f"client {number}", listens=False) for number in range(10)]
     guests = frozenset(client.network.peer_id for client in clients[5:])
-    async with up(host, *clients):
+    async with running(host, *clients):
         host.network.gate.capacity.update(scale=2, guests=guests)
         partner = clients[4].network.peer_id  # the newest, which would be evicted
         host.network.gate.capacity.partners = frozenset({partner})

@@ -1,13 +1,13 @@
 """`passby doctor` may ask for a reachability test while the automatic one is running."""
 
 import trio
-from tests.node.networks import Libp2pMaker
+from tests.node.networks import Libp2pNetworkFactory
 from tests.node.street import street
 
 
 async def test_concurrent_reachability_checks_return_the_same_result(monkeypatch):
-    async with street(Libp2pMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(Libp2pNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         reachability, results, probe = ann.participant.reachability, [], ben.network.probe
 
         async def slow_probe(address):

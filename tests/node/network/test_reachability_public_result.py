@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipaddress import ip_address
 
 import trio
-from tests.node.net_libp2p.test_relay import new, relayed, up
+from tests.node.net_libp2p.test_relay import new_network, relayed, running
 
 from passby.node.network.reachability import Reachability, ReachResult
 
@@ -13,8 +13,8 @@ REACHED = ReachResult(ip_address("80.9.0.2"), 4411, reached=True)
 
 
 async def test_without_peers_the_autonat_result_decides_reachability_until_cleared() -> None:
-    network = new("node")
-    async with up(network):
+    network = new_network("node")
+    async with running(network):
         reachability = Reachability(network)
         reachability.retest_publicly = trio.lowlevel.checkpoint
         reachability.set_public_result(REACHED)

@@ -69,11 +69,11 @@ HOME = KnownHere(
     people=frozenset(one.who for one in THERE if one.who),
     things=frozenset(one.name for one in THERE if one.kind == "own"),
 )
-AROUND = Situation(THERE, shipped_names().same, NOW, HOME)
+SITUATION = Situation(THERE, shipped_names().same, NOW, HOME)
 KNOWN = {*COMMANDS, *UNLISTED}
 
 
-def meaning(text: str, around: Situation = AROUND) -> str:
+def command_lines(text: str, around: Situation = SITUATION) -> str:
     """Return the command lines for a sentence, without their free-text arguments."""
     found = meant(text.split(), KNOWN, NOW, HOME)
     parts = beside(found, steps_in(text, around), KNOWN)
@@ -105,14 +105,14 @@ CASES = [
 def test_a_sentence_resolves_to_actions_on_the_matching_trades_and_listings(
     text: str, lines: str
 ) -> None:
-    assert meaning(text) == lines
+    assert command_lines(text) == lines
 
 
 def test_the_order_of_trades_and_listings_does_not_change_an_unambiguous_action() -> None:
     dice = random.Random(1)
     for text, lines in dice.sample([case for case in CASES if "?" not in case[1]], 30):
-        shuffled = AROUND._replace(subjects=dice.sample(THERE, len(THERE)))
-        assert meaning(text, shuffled) == lines, text
+        shuffled = SITUATION._replace(subjects=dice.sample(THERE, len(THERE)))
+        assert command_lines(text, shuffled) == lines, text
 
 
 def test_random_words_resolve_only_to_available_actions() -> None:
@@ -120,7 +120,7 @@ def test_random_words_resolve_only_to_available_actions() -> None:
     words = [word for text, _ in CASES for word in text.split()] + ["", "?", "-", "€", '"', "0"]
     for _ in range(150):
         text = " ".join(dice.choices(words, k=dice.randint(1, 12)))
-        for part in steps_in(text, AROUND):
+        for part in steps_in(text, SITUATION):
             assert part.found, text
             for one in part.found:
                 assert one.subject is None or one.step in one.subject.steps, text
@@ -128,14 +128,16 @@ def test_random_words_resolve_only_to_available_actions() -> None:
 
 def test_one_sentence_can_accept_one_buyer_and_decline_another_for_the_same_item() -> None:
     bid = open_one("bid", "honey", "Cem", "take refuse counter", 400)
-    around = AROUND._replace(subjects=[THERE[0], bid])
-    assert meaning("yes to Bo, but no to Cem", around) == "accept trade:honey; cancel bid:honey"
+    around = SITUATION._replace(subjects=[THERE[0], bid])
+    assert (
+        command_lines("yes to Bo, but no to Cem", around) == "accept trade:honey; cancel bid:honey"
+    )
 
 
 def test_the_named_neighbours_offer_is_found_among_a_thousand() -> None:
     others = [lots("offer", f"N{at}", "muffins")[0]._replace(id=str(at)) for at in range(1000)]
     said = "I would like 3 muffins from Bo"
-    (part,) = steps_in(said, AROUND._replace(subjects=[*others, *THERE]))
+    (part,) = steps_in(said, SITUATION._replace(subjects=[*others, *THERE]))
     assert part.is_sure
     assert part.found[0].told.line[:2] == ["buy", "offer:muffins"]
 
@@ -146,7 +148,7 @@ def test_a_message_is_sent_to_the_trade_whose_item_it_mentions() -> None:
         open_one("trade", "lemonade", "Bo", AGREED, 400, at_ms=2),
     ]
     said = "tell Bo the benches are in the garage, just ring the bell"
-    assert meaning(said, AROUND._replace(subjects=two)) == "say trade:beer bench set"
+    assert command_lines(said, SITUATION._replace(subjects=two)) == "say trade:beer bench set"
 
 
 @pytest.mark.parametrize("told", ["his words were", "her code was", "his words are", "she said"])

@@ -7,7 +7,7 @@ import shlex
 from pathlib import Path
 
 import pytest
-from tests.node.nlu.test_parser import CLEAR, NOW
+from tests.node.nlu.test_parser import NOW, UNAMBIGUOUS_SENTENCES
 
 from passby.node.cli import line_of
 from passby.node.cli.command_suggestions import CommandSuggestionError, OpenSentenceError
@@ -100,7 +100,7 @@ def test_an_automatic_purchase_is_parsed_as_a_rule() -> None:
     assert found.reading.as_json().items() >= {"do": "rule", "then": "buy", "price": 30}.items()
 
 
-@pytest.mark.parametrize("said", CLEAR[::7])
+@pytest.mark.parametrize("said", UNAMBIGUOUS_SENTENCES[::7])
 def test_the_resolved_action_contains_the_unmodified_parse_result(said: str) -> None:
     found, action = read(said, NOW), meant(said.split(), (), NOW, KnownHere())
     if isinstance(found, ReadSentence) and action.reading and not action.listings:

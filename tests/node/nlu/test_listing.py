@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.node.nlu.test_parser import NOW, SAID
+from tests.node.nlu.test_parser import EXAMPLES, NOW
 
 from passby.node.nlu.dispatch import meant
 from passby.node.nlu.listing import Listing, read_listing
@@ -250,7 +250,7 @@ def test_classified_ads_are_parsed_correctly_or_raise_a_question() -> None:
 
 
 WORDS = sorted(
-    {word for said, _ in SAID for word in said.split()} | {'"', "-", "(", "¥", "1,50,000"}
+    {word for said, _ in EXAMPLES for word in said.split()} | {'"', "-", "(", "¥", "1,50,000"}
 )
 
 

@@ -20,8 +20,8 @@ from passby.node.parsing.epoch_ms import to_ms
 ZONE = ZoneInfo("Europe/Amsterdam")
 NOW = Now(to_ms(datetime(2026, 12, 22, 10, tzinfo=ZONE)), ZONE)  # a Tuesday
 TABLE = Path(__file__).with_name("said.txt").read_text("utf-8").splitlines()
-SAID = [tuple(line.split(" => ")) for line in TABLE if " => " in line]
-CLEAR = [said for said, meant in SAID if meant != "?"]
+EXAMPLES = [tuple(line.split(" => ")) for line in TABLE if " => " in line]
+UNAMBIGUOUS_SENTENCES = [said for said, meant in EXAMPLES if meant != "?"]
 
 
 def outcome(said: str, meant: str) -> str:
@@ -40,12 +40,12 @@ def outcome(said: str, meant: str) -> str:
 @pytest.mark.slow
 def test_most_sentences_are_parsed_correctly_and_few_are_misparsed() -> None:
     # None of these sentences is in the model's training data.
-    counted = Counter(outcome(said, meant) for said, meant in SAID)
-    assert counted["right"] >= 0.88 * len(SAID)
-    assert counted["misread"] <= 0.04 * len(SAID)
+    counted = Counter(outcome(said, meant) for said, meant in EXAMPLES)
+    assert counted["right"] >= 0.88 * len(EXAMPLES)
+    assert counted["misread"] <= 0.04 * len(EXAMPLES)
 
 
-@pytest.mark.parametrize("said", CLEAR[::5])
+@pytest.mark.parametrize("said", UNAMBIGUOUS_SENTENCES[::5])
 def test_an_unknown_word_is_never_ignored(said: str) -> None:
     found = read(f"{said} zorgled", NOW)
     assert isinstance(found, Question) or "zorgled" in json.dumps(found.as_json())
@@ -111,7 +111,11 @@ def test_known_names_distinguish_a_person_from_an_item() -> None:
         assert found.values == {field: "lamp"}
 
 
-@given(st.lists(st.sampled_from(sorted({word for said in CLEAR for word in said.split()}))))
+@given(
+    st.lists(
+        st.sampled_from(sorted({word for said in UNAMBIGUOUS_SENTENCES for word in said.split()}))
+    )
+)
 def test_arbitrary_words_never_raise(words: list[str]) -> None:
     read(" ".join(words), NOW)
 

@@ -7,7 +7,7 @@ from functools import cache
 
 import pytest
 from mnemonic import Mnemonic
-from tests.node.nlu.test_clause_splitting import AROUND, HOME, KNOWN, NOW, meaning
+from tests.node.nlu.test_clause_splitting import HOME, KNOWN, NOW, SITUATION, command_lines
 
 from passby.node.cli.command_suggestions import ALIASES
 from passby.node.nlu.dispatch import meant
@@ -71,7 +71,7 @@ def test_a_handover_code_is_split_from_its_sentence_whichever_words_it_contains(
 def test_a_handover_code_is_passed_only_to_the_command_that_takes_it(
     sentence: str, lines: str, code: str
 ) -> None:
-    assert meaning(sentence.format(code)) == lines.format(code)
+    assert command_lines(sentence.format(code)) == lines.format(code)
 
 
 @pytest.mark.parametrize(
@@ -83,7 +83,7 @@ def test_punctuation_is_not_part_of_a_code(typed: str) -> None:
 
 def test_a_mistyped_handover_code_is_passed_on_unchanged() -> None:
     said = "gave Finn the lamp, code: miss slihgt snap flag"
-    assert meaning(said) == "handover trade:lamp --code miss slihgt snap flag"
+    assert command_lines(said) == "handover trade:lamp --code miss slihgt snap flag"
 
 
 @pytest.mark.parametrize("sentence", ["tell Finn the code is {}", "sell lamp 5 euro, code {}"])
@@ -91,16 +91,16 @@ def test_words_labelled_as_a_pickup_code_are_never_sent_as_a_message_or_publishe
     sentence: str,
 ) -> None:
     said = sentence.format(CODE)
-    assert meaning(said) == f"(handover {CODE})"
+    assert command_lines(said) == f"(handover {CODE})"
     assert not meant(said.split(), KNOWN, NOW, HOME).is_sure
 
 
 def test_four_bare_words_are_offered_as_a_pickup_code_only_if_a_trade_awaits_one() -> None:
-    choices = meaning(CODE)
+    choices = command_lines(CODE)
     assert choices.endswith("?")
     assert f"handover trade:lamp --code {CODE}" in choices
-    idle = [subject for subject in AROUND.subjects if subject.kind != "trade"]
-    assert "--code" not in meaning(CODE, AROUND._replace(subjects=idle))
+    idle = [subject for subject in SITUATION.subjects if subject.kind != "trade"]
+    assert "--code" not in command_lines(CODE, SITUATION._replace(subjects=idle))
 
 
 @pytest.mark.parametrize(

@@ -2,8 +2,8 @@
 
 from contextlib import contextmanager
 
-from tests.node.strangers import requested, story, visit
-from tests.node.trade.devices import CHAIR, handed_over, step
+from tests.node.strangers import online_session, requested_trade, simulated_test
+from tests.node.trade.devices import CHAIR, handed_over_trade, take_step
 
 from passby.node.api.context import RunningNode
 from passby.node.home.config import Config
@@ -44,13 +44,13 @@ def test_the_nodes_money_format_follows_its_settings_independently_of_a_requests
         assert money_with_sign(2000, "USD") == "20,00 USD"
 
 
-@story
+@simulated_test
 async def test_a_notification_shows_a_currency_symbol_even_if_triggered_by_a_cli_request(
     world, ann, ben
 ):
     """The CLI formats money with currency codes, which must not leak into notifications."""
-    trade = await requested(ann, ben, **CHAIR)
-    async with visit(ann) as node:
+    trade = await requested_trade(ann, ben, **CHAIR)
+    async with online_session(ann) as node:
         notices = NoticeStore(None, node.clock)
         producer = NotificationProducer(node, notices, SettingsOnly(world.folder, "GB").spoken)
         with german_cli_request():
@@ -59,14 +59,14 @@ async def test_a_notification_shows_a_currency_symbol_even_if_triggered_by_a_cli
         assert "€40" in notice.text
 
 
-@story
+@simulated_test
 async def test_a_failed_trade_is_described_in_the_nodes_language_and_not_the_cli_callers(
     world, ann, ben
 ):
-    trade = await requested(ann, ben, **CHAIR)
-    async with visit(ann):
-        await step(ann, trade, "cancel")
-    async with visit(ben) as node:
+    trade = await requested_trade(ann, ben, **CHAIR)
+    async with online_session(ann):
+        await take_step(ann, trade, "cancel")
+    async with online_session(ben) as node:
         failures = node.trading.failed_trades
         (before,) = failures.lately()
         with german_cli_request():
@@ -74,19 +74,19 @@ async def test_a_failed_trade_is_described_in_the_nodes_language_and_not_the_cli
         assert failures.lately() == [before]
 
 
-@story
+@simulated_test
 async def test_a_payment_reported_from_the_cli_reaches_the_other_party_with_a_currency_symbol(
     world, ann, ben
 ):
-    trade = await handed_over(ann, ben)
+    trade = await handed_over_trade(ann, ben)
     as_cli = Region("GB", uses_currency_codes=True)
-    async with visit(ben):
+    async with online_session(ben):
         with use_formats(as_cli):
-            await step(ben, trade, "pay")
-    async with visit(ann):
+            await take_step(ben, trade, "pay")
+    async with online_session(ann):
         assert any("I have paid €40." in notice.text for notice in ann.notices.latest())
         with use_formats(as_cli):
-            await step(ann, trade, "paid")
-            await step(ann, trade, "refund", amount_minor=1000)
-    async with visit(ben):
+            await take_step(ann, trade, "paid")
+            await take_step(ann, trade, "refund", amount_minor=1000)
+    async with online_session(ben):
         assert any("refunded €10." in notice.text for notice in ben.notices.latest())

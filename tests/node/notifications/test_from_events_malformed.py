@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.node.clock import machine_clock
@@ -22,8 +22,8 @@ from passby.protocol.direct_messages import Bid, MessageBody, MessageKind, Messa
 async def test_invalid_currencies_and_times_are_shown_verbatim(
     kind: MessageKind, body: MessageBody, shown: str
 ) -> None:
-    async with street(MemoryMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         book = NoticeStore(None, machine_clock)
         NotificationProducer(ann.participant, book)
         lot = await ann.list()

@@ -3,25 +3,33 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.strangers import listed, notices, requested, story, visit
+from tests.node.strangers import (
+    notification_texts,
+    online_session,
+    publish_offer,
+    requested_trade,
+    simulated_test,
+)
 
 from passby.node.network.blocklist import Block
 
 
-@story
+@simulated_test
 async def test_the_notification_of_a_new_buyers_request_includes_their_name_and_message(
     world, ann, ben
 ):
-    lot = await listed(ann)
-    async with visit(ben) as node:
+    lot = await publish_offer(ann)
+    async with online_session(ben) as node:
         await node.trading.trade_service.propose(lot, None, text="Tonight?")
-    async with visit(ann):
-        assert notices(ann) == ["Ben requested “Brake fluid DOT 4” (946 ml). Total: €4. Tonight?"]
+    async with online_session(ann):
+        assert notification_texts(ann) == [
+            "Ben requested “Brake fluid DOT 4” (946 ml). Total: €4. Tonight?"
+        ]
 
 
 @pytest.mark.parametrize("ending", ["none", "withdrawn", "expired"])
 @pytest.mark.parametrize("buyer", ["blocked", "unproven"])
-@story
+@simulated_test
 async def test_a_request_from_a_blocked_or_unverified_buyer_causes_no_notification(
     world, ann, ben, buyer, ending, monkeypatch
 ):
@@ -35,11 +43,11 @@ async def test_a_request_from_a_blocked_or_unverified_buyer_causes_no_notificati
                 and monkeypatch.setattr(ann.node.chains.private_trades, "_lookup", lambda _: None)
             )
         )
-    trade = await requested(ann, ben)
+    trade = await requested_trade(ann, ben)
     if ending == "withdrawn":
-        async with visit(ben) as node:
+        async with online_session(ben) as node:
             await node.trading.trade_service.cancel(trade)
-    async with visit(ann, after_h=8 * 24 if ending == "expired" else 1) as node:
+    async with online_session(ann, after_h=8 * 24 if ending == "expired" else 1) as node:
         state = node.trading.trade_service.trade(trade).state
         assert state == {"none": "PROPOSED", "withdrawn": "CANCELLED", "expired": "LAPSED"}[ending]
-    assert notices(ann) == []
+    assert notification_texts(ann) == []

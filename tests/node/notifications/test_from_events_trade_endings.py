@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, street
-from tests.node.trade.test_trade_service_after_acceptance import bring_back, handed, lent
+from tests.node.trade.test_trade_service_after_acceptance import (
+    handed_over_trade,
+    lent_trade,
+    return_loan,
+)
 
 from passby.node.clock import machine_clock
 from passby.node.notifications.from_events import NotificationProducer
@@ -25,10 +29,10 @@ def reminder_texts(book: NoticeStore) -> list[str]:
 
 @pytest.mark.slow
 async def test_the_lender_is_notified_that_a_returned_item_can_be_relisted() -> None:
-    async with street(MemoryMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         anns, bens = notice_store_for(ann), notice_store_for(ben)
-        await bring_back(ann, ben, await lent(ann, ben))
+        await return_loan(ann, ben, await lent_trade(ann, ben))
         await eventually(lambda: bool(reminder_texts(anns)))
         assert reminder_texts(anns) == [
             "“Ladder” has been returned. You can relist it whenever you like."
@@ -37,14 +41,14 @@ async def test_the_lender_is_notified_that_a_returned_item_can_be_relisted() -> 
 
 
 async def test_the_buyer_is_notified_when_the_trade_can_be_rated() -> None:
-    async with street(MemoryMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         anns, bens = notice_store_for(ann), notice_store_for(ben)
-        trade = await handed(ann, ben, name="Kettle")
+        trade = await handed_over_trade(ann, ben, name="Kettle")
         await ben.participant.trading.trade_service.receive(trade, None)
         lane.pass_time(1000, ann, ben)
         await ann.participant.trading.trade_service.paid(trade, None)
-        await ben.sees(trade, TradeState.SETTLED)
+        await ben.wait_for_trade(trade, TradeState.SETTLED)
         await eventually(lambda: bool(reminder_texts(bens)))
         assert reminder_texts(bens) == [
             "ann received your payment for “Kettle”. You can now leave a review."

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC
 
 import pytest
-from tests.node.cli.neighbours import Neighbour, told
+from tests.node.cli.neighbours import Neighbour, cli_output
 from tests.node.features.routes.test_commands import daemon as daemon  # noqa: PLC0414 - a fixture
 
 from passby.node.api.client import Client
@@ -98,7 +98,7 @@ def test_the_preview_api_and_the_cli_both_use_the_asking_price_and_not_the_forme
     ):
         preview = client.call("POST", "/v1/understand", body={"words": text})
         assert preview["lot"]["price"]["minor"] == minor, text
-        told(daemon, capsys, f"{verb} {text}")
-        (lot,) = daemon.says(capsys, "book", "--own")["lots"]
+        cli_output(daemon, capsys, f"{verb} {text}")
+        (lot,) = daemon.run_json(capsys, "book", "--own")["lots"]
         assert lot["price"]["minor"] == minor, text
-        daemon.says(capsys, "close", lot["id"])
+        daemon.run_json(capsys, "close", lot["id"])

@@ -8,9 +8,9 @@ import pytest
 import trio
 from tests.node.pictures.test_decode import _grey_jpeg
 from tests.node.strangers import (
+    online_session,
     publish,
-    story,
-    visit,
+    simulated_test,
 )
 from tests.node.sync.test_grants import close
 
@@ -54,38 +54,38 @@ def photo_bytes(world):
     ("setup", "uptime_h", "has_large"),
     [(Setup.COMMUNITY, 1, True), (Setup.NEIGHBOUR, 24, True), (Setup.NEIGHBOUR, 1, False)],
 )
-@story
+@simulated_test
 async def test_a_listing_photo_is_available_from_a_peer_while_the_seller_is_offline(
     world, ann, ben, setup, uptime_h, has_large
 ):
     with_photos(world)
-    async with visit(ann, uptime_h) as node:
+    async with online_session(ann, uptime_h) as node:
         _, photo = await publish_photo(node)
-    async with visit(ben, after_h=48) as node:
+    async with online_session(ben, after_h=48) as node:
         assert await node.pictures.get(photo, PictureSize.SMALL) == jpeg(0, PictureSize.SMALL)
         assert bool(await node.pictures.get(photo, PictureSize.LARGE)) is has_large
 
 
-@story
+@simulated_test
 async def test_a_peer_stores_all_thumbnails_when_a_sellers_photos_exceed_the_quota(world, ann, ben):
     with_photos(world)
-    async with visit(ann, after_h=24) as node:
+    async with online_session(ann, after_h=24) as node:
         photos = []
         for number in range(20):
             photos.append((await publish_photo(node, number))[1])
             await trio.sleep(60)
     assert _held_photos.SELLER_BYTES_MAX / 2 < photo_bytes(world) <= _held_photos.SELLER_BYTES_MAX
-    async with visit(ben) as node:
+    async with online_session(ben) as node:
         assert all([await node.pictures.get(photo, PictureSize.SMALL) for photo in photos])
 
 
-@story
+@simulated_test
 async def test_the_photo_of_a_closed_offer_is_deleted(world, ann, ben):
     with_photos(world)
-    async with visit(ann) as node:
+    async with online_session(ann) as node:
         lot, _ = await publish_photo(node)
     assert photo_bytes(world) > 0
-    async with visit(ann) as node:
+    async with online_session(ann) as node:
         await close(node, lot)
     await trio.sleep(3600)
     assert photo_bytes(world) == 0

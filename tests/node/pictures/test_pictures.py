@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 import trio
 from PIL import Image
-from tests.node.networks import MemoryMaker
-from tests.node.street import Household, TurnedClock, street
+from tests.node.networks import MemoryNetworkFactory
+from tests.node.street import Household, OffsetClock, street
 
 from passby.node.network.interface import Stream
 from passby.node.network.rpc import read_framed
@@ -61,7 +61,7 @@ async def store_photo(
 async def test_photos_stay_within_the_quota(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    clock = TurnedClock()
+    clock = OffsetClock()
     store = PictureStore(tmp_path / "p", clock)
     until_ms = clock() + DAY_MS
     own = await store_photo(store, 0, until_ms, is_own=True)
@@ -82,7 +82,7 @@ async def test_photos_stay_within_the_quota(
 
 
 async def test_expired_photos_are_deleted(tmp_path: Path) -> None:
-    clock = TurnedClock()
+    clock = OffsetClock()
     now_ms = clock()
     store = PictureStore(tmp_path, clock)
     short, long = (
@@ -106,7 +106,7 @@ async def test_a_photo_that_is_identical_to_its_thumbnail_survives_a_restart(
     tmp_path: Path,
 ) -> None:
     # A 120 by 90 photo is not downscaled, so both files have the same size and time.
-    clock, only = TurnedClock(), jpeg(7, 90)
+    clock, only = OffsetClock(), jpeg(7, 90)
     picture, until_ms = picture_hash(only, only), clock() + DAY_MS
     store = PictureStore(tmp_path, clock)
     for size in PictureSize:
@@ -130,7 +130,7 @@ async def pictures_of(who: Household, path: Path) -> Pictures:
 
 
 async def test_photos_of_inventory_items_are_kept_as_long_as_the_items(tmp_path: Path) -> None:
-    clock = TurnedClock()
+    clock = OffsetClock()
     store = PictureStore(tmp_path, clock)
     lamp, _ = (
         await store_photo(store, 1, clock() + DAY_MS),
@@ -155,8 +155,8 @@ async def test_a_photo_is_fetched_from_any_peer_and_a_peer_that_sends_wrong_data
         said = answers[-1]
         await stream.send_all(encode_uvarint(len(said)) + said)
 
-    async with street(MemoryMaker()) as here:
-        ann, liar = await here.settle("ann", "liar")
+    async with street(MemoryNetworkFactory()) as here:
+        ann, liar = await here.start_connected("ann", "liar")
         liar.network.handle(PICTURE_PROTOCOL, lie)
         at_ann = await pictures_of(ann, tmp_path / "ann")
         for _ in range(4):
@@ -168,7 +168,7 @@ async def test_a_photo_is_fetched_from_any_peer_and_a_peer_that_sends_wrong_data
             after = ann.network.peers()[liar.network.peer_id].score
             assert (after == before) is was_honest
         assert at_ann.store.size == 0
-        (ben,) = await here.settle("ben")
+        (ben,) = await here.start_connected("ben")
         at_ben = await pictures_of(ben, tmp_path / "ben")
         await at_ben.store.put(
             picture, SMALL, encode_answer(small, large), ben.clock() + DAY_MS, is_own=True
@@ -180,7 +180,7 @@ async def test_a_photo_is_fetched_from_any_peer_and_a_peer_that_sends_wrong_data
 
 
 async def test_a_photo_is_fetched_over_several_hops(tmp_path: Path) -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         row = [await here.open(name) for name in ("ann", "ben", "cleo", "dan")]
         kept = [await pictures_of(each, tmp_path / each.name) for each in row]
         named = await kept[-1].add(jpeg(7, 900))
@@ -194,7 +194,7 @@ async def test_a_photo_is_fetched_over_several_hops(tmp_path: Path) -> None:
 
 
 async def test_a_photo_is_fetched_through_a_peer_that_has_many_peers(tmp_path: Path) -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         everyone = [await here.open(f"home {number}") for number in range(9)]
         shared, *others = everyone
         buyer, *_, seller = [await pictures_of(each, tmp_path / each.name) for each in others]
@@ -208,8 +208,8 @@ async def test_a_photo_is_fetched_through_a_peer_that_has_many_peers(tmp_path: P
 async def test_the_users_own_photo_is_deleted_a_month_after_its_offer_expires(
     tmp_path: Path,
 ) -> None:
-    async with street(MemoryMaker()) as here:
-        (ann,) = await here.settle("ann")
+    async with street(MemoryNetworkFactory()) as here:
+        (ann,) = await here.start_connected("ann")
         pictures = await pictures_of(ann, tmp_path)
         named = await pictures.add(jpeg(7, 900))
         until_ms = ann.clock() + 5 * DAY_MS

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 import trio
-from tests.ledger.authors import Author, named
-from tests.ledger.people import Person, state
-from tests.node.networks import MemoryMaker, eventually
+from tests.ledger.authors import Author, hash_of
+from tests.ledger.people import Person, append_statement
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.storage.ledger_damage import connect, content, valid_content
 from tests.node.street import Household, Street, street
 
@@ -102,7 +102,7 @@ class DamagedStreet:
 @asynccontextmanager
 async def damaged_street(folder: Path) -> AsyncIterator[DamagedStreet]:
     """Yield the two nodes, with Ben's stopped."""
-    async with street(MemoryMaker(), folder) as lane:
+    async with street(MemoryNetworkFactory(), folder) as lane:
         nodes = DamagedStreet(lane, await lane.open("ann"), await lane.open("ben"))
         await nodes.fill()
         yield nodes
@@ -120,8 +120,8 @@ def _strangers() -> tuple[list[Author], list[Record], bytes]:
     erased = seller.request()
     seller.adjust(lot, 5)
     request = buyer.request()
-    buyer.say(EntryType.WITHDRAW, refs=(request.entry.id,), facts=(request.entry.seq,))
-    state(buyer, cyd.seal(lost.offer(1)))
+    buyer.append_entry(EntryType.WITHDRAW, refs=(request.entry.id,), facts=(request.entry.seq,))
+    append_statement(buyer, cyd.revocation(lost.offer(1)))
     buyer.vouch(seller.public)
     cheat.offer(1)
     other_branch = cheat.fork(3)
@@ -138,8 +138,8 @@ def _add_private_rows(path: Path, author: Author) -> None:
         signed = sign_checkpoint(author.key, 4, root)
         store.keep_checkpoint(signed)
         store.witness(signed.head.origin, EMPTY, CosignedTree(4, root, signed.encode(), 1))
-        rows = {("stock.csv", "1"): ListedRow(named("lot"), "digest", 1, 2**50)}
-        steps = [ImportStep("stock.csv", "1", named("lot"))]
+        rows = {("stock.csv", "1"): ListedRow(hash_of("lot"), "digest", 1, 2**50)}
+        steps = [ImportStep("stock.csv", "1", hash_of("lot"))]
         store.note(NoteChanges(rows=rows, run="import", steps=steps, call="key"))
         number = store._number(author.public)
     # Rows that a small ledger would not have. None of them has an effect.

@@ -49,7 +49,7 @@ async def test_cached_heads_match_the_disk_if_a_fork_proof_races_an_entry_of_the
         kept.note(b"\x81\xa1a\x01")
         phone.note()
         phone.note()
-        heal = ann.heal(kept.records[4])
+        heal = ann.fork_resolution(kept.records[4])
         proof = await _proof([*phone.records[:5], kept.records[4]], phone.public)
         guard = tmp_path / f"{number}.guard"
         begin(guard)

@@ -4,9 +4,9 @@ from random import Random
 
 import pytest
 import trio
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
-from tests.node.trust.test_reputation import traded
+from tests.node.trust.test_reputation import settled_trade
 
 from passby.node.api.own_listing_index import OwnListingIndex
 from passby.node.features.community_node.offer_moderation import flag
@@ -32,15 +32,15 @@ async def test_indexes_match_freshly_built_ones_after_erasure_truncation_and_evi
     seed, autojump_clock
 ):
     random = Random(seed)
-    async with street(MemoryMaker()) as lane:
-        ann, ben, cem = people = await lane.settle("ann", "ben", "cem")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben, cem = people = await lane.start_connected("ann", "ben", "cem")
         node, chains, authors = (
             ann.participant,
             ann.participant.chains,
             [each.author for each in people],
         )
-        await traded(ann, ben)
-        await traded(ben, cem)
+        await settled_trade(ann, ben)
+        await settled_trade(ben, cem)
         await node.own_offers.pause(await ann.list())
         lot = await ann.list()
         await ben.participant.names.publish("Benjamin")

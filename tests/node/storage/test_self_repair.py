@@ -129,11 +129,15 @@ async def test_listings_changed_by_lost_entries_stay_hidden_until_the_entries_ar
         name="saw", category="things", unit=Unit.PIECE, amount=1, price=price, cell=HOME
     )
     facts = closed.entry.body.facts
-    request = ada.say(EntryType.REQUEST, encode_payload(wanted), facts=facts, at_ms=now_ms)
-    ada.say(200, at_ms=now_ms)
-    ada.say(EntryType.CLOSE, refs=(closed.entry.id,), stock=(2, 2, 0, 1, 0, 0), at_ms=now_ms)
-    ada.say(EntryType.WITHDRAW, refs=(request.entry.id,), facts=(4,), at_ms=now_ms)
-    ada.say(EntryType.ADJUST, refs=(adjusted.entry.id,), stock=(3, 3, 0, 1, 2, 0), at_ms=now_ms)
+    request = ada.append_entry(EntryType.REQUEST, encode_payload(wanted), facts=facts, at_ms=now_ms)
+    ada.append_entry(200, at_ms=now_ms)
+    ada.append_entry(
+        EntryType.CLOSE, refs=(closed.entry.id,), stock=(2, 2, 0, 1, 0, 0), at_ms=now_ms
+    )
+    ada.append_entry(EntryType.WITHDRAW, refs=(request.entry.id,), facts=(4,), at_ms=now_ms)
+    ada.append_entry(
+        EntryType.ADJUST, refs=(adjusted.entry.id,), stock=(3, 3, 0, 1, 2, 0), at_ms=now_ms
+    )
     await ben.start()
     await ben.participant.chains.admit(ada.records[:4], SignatureCheck.RUNS)
     await eventually(lambda: request.entry.id in ben.participant.market.requests)

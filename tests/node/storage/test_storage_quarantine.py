@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from tests.ledger.authors import Author
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.ledger.ingest import SignatureCheck
@@ -22,7 +22,7 @@ async def test_later_entries_stay_stored_while_a_damaged_entry_is_fetched_again(
     ada.genesis()
     for _ in range(8):
         ada.request()
-    async with street(MemoryMaker(), tmp_path) as here:
+    async with street(MemoryNetworkFactory(), tmp_path) as here:
         ben = await here.open("ben")
         chains = ben.participant.chains
         await chains.admit(ada.records, SignatureCheck.RUNS)

@@ -6,9 +6,9 @@ from collections.abc import AsyncIterator
 from unittest.mock import Mock
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Street, street
-from tests.node.trust.test_reputation import traded
+from tests.node.trust.test_reputation import settled_trade
 
 from passby.node.api.messages import MessagesApi, ThreadsApi
 from passby.node.features.finances.totals import TotalsApi
@@ -20,14 +20,14 @@ from passby.protocol.entry import Record
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
 async def test_trades_are_found_by_party_and_by_listing(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     chains = ann.participant.chains
-    settled = await traded(ann, ben)
+    settled = await settled_trade(ann, ben)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     proposed = (await ben.participant.trading.trade_service.propose(lot, None)).id
@@ -49,11 +49,11 @@ async def test_trades_are_found_by_party_and_by_listing(lane: Street) -> None:
 async def test_sales_totals_include_a_new_trade_without_rereading_old_ones(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     node, totals = ann.participant, TotalsApi(ann.participant)
-    old = await traded(ann, ben)
+    old = await settled_trade(ann, ben)
     assert len((await totals.totals())["deals"]) == 1
-    new = await traded(ann, ben)
+    new = await settled_trade(ann, ben)
     await eventually(lambda: [p.trades for p in node.reputations.of(ben.author).partners] == [2])
     read_ids: list[bytes] = []
     read = node.chains.reader.record
@@ -83,8 +83,8 @@ def test_default_record_callbacks_accept_an_empty_batch_without_a_ledger() -> No
 async def test_the_inbox_lists_finished_trades_without_replaying_their_entries(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
-    finished = [await traded(ann, ben) for _ in range(3)]
+    ann, ben = await lane.start_connected("ann", "ben")
+    finished = [await settled_trade(ann, ben) for _ in range(3)]
     inbox = ThreadsApi(ann.participant, MessagesApi(ann.participant))
     await eventually(lambda: not ann.participant.trading.trade_service.open_trades())
     fold = Mock(wraps=trade_queries.fold)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 import pytest
-from tests.ledger.authors import NOW_MS, Author, named
+from tests.ledger.authors import NOW_MS, Author, hash_of
 
 from passby.ledger.entry_drafts import Draft, compose
 from passby.ledger.ingest import SignatureCheck
@@ -21,7 +21,7 @@ from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import Code, DamagedError, LocalError, RefusedError
 from passby.protocol.keys import SigningKey
 
-KEY = SigningKey(named("own"))
+KEY = SigningKey(hash_of("own"))
 
 
 class FailingStore(MemoryStore):
@@ -86,7 +86,7 @@ def test_an_own_entry_that_succeeds_on_retry_is_not_reported_as_refused(
         # This state is visible only inside the transaction that is rolled back.
         if view.head(ada.public) is not None and store.head(ada.public) is None:
             raise RefusedError("Ada was first.")
-        genesis = Draft(EntryType.GENESIS, facts=(named("certificate"),))
+        genesis = Draft(EntryType.GENESIS, facts=(hash_of("certificate"),))
         return compose(KEY, view, [genesis], NOW_MS, lambda size: b"s" * size)
 
     own = OwnAppend(KEY.public, compose_unless_batched)

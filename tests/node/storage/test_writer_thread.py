@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 import trio
-from tests.ledger.authors import CELL, NOW_MS, UNTIL_MS, Author, named
+from tests.ledger.authors import CELL, NOW_MS, UNTIL_MS, Author, hash_of
 
 from passby.ledger.entry_drafts import Draft, OpenStock, ReserveStock, compose
 from passby.ledger.ingest import SignatureCheck
@@ -36,9 +36,9 @@ from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import DamagedError, LocalError, RefusedError, RemoteError
 from passby.protocol.keys import SigningKey
 
-KEY = SigningKey(named("own"))
+KEY = SigningKey(hash_of("own"))
 OWN = KEY.public
-GENESIS = Draft(EntryType.GENESIS, facts=(named("certificate"),))
+GENESIS = Draft(EntryType.GENESIS, facts=(hash_of("certificate"),))
 WISH = Draft(EntryType.REQUEST, facts=(CELL, UNTIL_MS), payload=b"\x80")
 
 
@@ -117,7 +117,7 @@ async def test_an_invalid_frame_fails_only_its_own_sender(path: Path) -> None:
     good, bad = Author("good"), Author("bad")
     for author in (good, bad):
         author.genesis()
-    bad.say(2, facts=(1,))
+    bad.append_entry(2, facts=(1,))
     results: list[object] = []
     async with open_storage(path, OWN) as storage:
 
@@ -144,8 +144,8 @@ async def test_reserving_more_than_the_stock_raises_in_the_caller_and_appends_no
         (offer,) = await append_drafts(storage, lot)
         reserve = Draft(
             EntryType.RESERVE,
-            refs=(named("propose"), offer.entry.id),
-            facts=(UNTIL_MS, named("secret")),
+            refs=(hash_of("propose"), offer.entry.id),
+            facts=(UNTIL_MS, hash_of("secret")),
             move=ReserveStock(offer.entry.seq, 6),
         )
         with pytest.raises(RefusedError, match="Not enough left: 5 available"):
@@ -373,9 +373,9 @@ def test_correcting_the_clock_after_startup_is_not_mistaken_for_a_cloned_data_di
     monkeypatch.setattr(clock, lambda: NOW_MS - 3_600_000)
     guard = RollbackGuard(home.parent / "head.guard", "m")
     monkeypatch.setattr(clock, lambda: NOW_MS)
-    guard.came(Head(5, named("given back"), NOW_MS - 600_000))
+    guard.came(Head(5, hash_of("given back"), NOW_MS - 600_000))
     with pytest.raises(RefusedError, match="A copy of this data directory is in use"):
-        guard.came(Head(6, named("signed elsewhere"), NOW_MS + 600_000))
+        guard.came(Head(6, hash_of("signed elsewhere"), NOW_MS + 600_000))
 
 
 async def test_a_node_that_lost_both_its_ledger_and_its_rollback_guard_refuses_to_append(
@@ -443,7 +443,7 @@ async def test_confirming_the_chain_head_allows_appends_again_after_the_guard_fi
         head = storage.reader.head(OWN)
         assert head is not None
         with pytest.raises(RefusedError, match="should end at entry 7"):
-            await storage.vouch(Head(7, named("later"), NOW_MS))
+            await storage.vouch(Head(7, hash_of("later"), NOW_MS))
         await storage.vouch(head)
         await storage.append(OWN, compose_entries)
     assert await append(home) is None
@@ -495,11 +495,11 @@ def test_the_rollback_guard_refuses_a_chain_whose_entry_differs_from_the_recorde
 ) -> None:
     path = home.parent / "head.guard"
     guard = RollbackGuard(path, "m")
-    guard.write(Head(4, named("written"), NOW_MS))
+    guard.write(Head(4, hash_of("written"), NOW_MS))
     guard.close()
     with pytest.raises(RefusedError, match="differs from the one that was written"):
-        RollbackGuard(path, "m").check(Head(9, named("head"), NOW_MS), lambda _: named("found"))
-    RollbackGuard(path, "m").check(Head(9, named("head"), NOW_MS), lambda _: named("written"))
+        RollbackGuard(path, "m").check(Head(9, hash_of("head"), NOW_MS), lambda _: hash_of("found"))
+    RollbackGuard(path, "m").check(Head(9, hash_of("head"), NOW_MS), lambda _: hash_of("written"))
 
 
 def test_a_failed_guard_write_fails_the_append_but_not_other_requests(
@@ -539,7 +539,7 @@ def test_unsynced_guard_writes_never_overwrite_the_slot_that_was_last_synced_to_
     guard = RollbackGuard(path, "m", syncs=False)
     for synced in (0, 3, 6):
         for seq in range(synced + 1, synced + 4):
-            guard.write(Head(seq, named("written"), NOW_MS))
+            guard.write(Head(seq, hash_of("written"), NOW_MS))
             slots = {int(line.split()[2]) for line in path.read_text().splitlines()[:2]}
             assert (slots, guard.is_synced) == ({synced, seq}, False)
         guard.sync()

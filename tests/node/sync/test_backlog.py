@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import trio
 from tests.ledger.authors import Author
-from tests.node.networks import MemoryMaker
+from tests.node.networks import MemoryNetworkFactory
 from tests.node.overload import fall_behind, slow_down
 from tests.node.street import Household, street
 from tests.node.virtual_service import virtual_service
@@ -220,15 +220,15 @@ async def test_a_slow_node_keeps_its_backlog_bounded_and_catches_up(
     autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(_backlog, "BACKLOG_BYTES_MAX", BULK_MIN)
-    async with street(MemoryMaker()) as here:
-        assert BULK_MIN <= await publish(*await here.settle("shop", "slow")) < 2 * BULK_MIN
+    async with street(MemoryNetworkFactory()) as here:
+        assert BULK_MIN <= await publish(*await here.start_connected("shop", "slow")) < 2 * BULK_MIN
 
 
 async def test_queued_entries_are_not_fetched_again_from_another_peer(
     autojump_clock: object,
 ) -> None:
-    async with street(MemoryMaker()) as here:
-        shop, slow, other = await here.settle("shop", "slow", "other")
+    async with street(MemoryNetworkFactory()) as here:
+        shop, slow, other = await here.start_connected("shop", "slow", "other")
         await other.vouch(shop)
         await publish(shop, slow)
         assert slow.participant.replication.counts.repeated == 0
@@ -257,8 +257,8 @@ async def test_the_status_reports_a_backlog_until_it_is_stored(
 async def test_a_trade_partner_does_not_count_as_synced_while_their_entries_are_still_queued(
     autojump_clock: object,
 ) -> None:
-    async with street(MemoryMaker()) as here:
-        ann, ben = await here.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as here:
+        ann, ben = await here.start_connected("ann", "ben")
         await trio.sleep(5)
         progress = ben.participant._progress
         slow_down(ben.participant.chains, 70)

@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 from tests.attacks.test_sybils import flood, sybil
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
-from tests.node.sync.test_quotas import head, held, list_many
+from tests.node.sync.test_quotas import head, list_many, stored_count
 
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import AuditExit
@@ -37,7 +37,7 @@ from passby.protocol.trade import TradeState
 
 @pytest.fixture
 async def here() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as made:
+    async with street(MemoryNetworkFactory()) as made:
         yield made
 
 
@@ -76,7 +76,7 @@ async def test_a_newcomer_sees_the_newest_open_listings_and_never_a_closed_one(
 
     await ben.join(ann)
     await eventually(lambda: ben.has_lot(piano))
-    assert (head(ben, ann), held(ben, ann)) == (3000, UNVOUCHED_ENTRIES)
+    assert (head(ben, ann), stored_count(ben, ann)) == (3000, UNVOUCHED_ENTRIES)
     assert len(ben.participant.market.offers) == UNVOUCHED_ENTRIES - 4
     assert ben.participant.names.of(ann.author) == "ann"
     assert_audit_is_clean(ben)
@@ -86,7 +86,7 @@ async def test_a_newcomer_sees_the_newest_open_listings_and_never_a_closed_one(
 
     await ben.vouch(ann)
     await eventually(lambda: len(ben.participant.market.offers) == 2995)
-    assert held(ben, ann) == 3000
+    assert stored_count(ben, ann) == 3000
     assert not ben.participant.chains.partial
     assert {eggs, lamp}.isdisjoint(ever_shown)
     assert not ben.has_lot(eggs)
@@ -108,11 +108,13 @@ async def test_a_strangers_new_entries_displace_the_oldest_stored_ones_at_the_qu
     await close(ann, lot)
     await eventually(lambda: not ben.has_lot(lot))
     # The closed offer and its close entry do not count.
-    await eventually(lambda: held(ben, ann) == UNVOUCHED_ENTRIES + 2 and ben.has_lot(oldest))
+    await eventually(
+        lambda: stored_count(ben, ann) == UNVOUCHED_ENTRIES + 2 and ben.has_lot(oldest)
+    )
     await list_many(ann, 60, "x" * 1400)
     await eventually(lambda: head(ben, ann) == head(ann, ann))
     assert abs(reader.footprint(ann.author).size - UNVOUCHED_BYTES) <= 2048
-    await eventually(lambda: len(offers) == held(ben, ann) - 1)
+    await eventually(lambda: len(offers) == stored_count(ben, ann) - 1)
     assert_audit_is_clean(ben)
 
 
@@ -123,17 +125,17 @@ async def test_a_new_node_that_stores_only_the_sellers_chain_tail_can_complete_a
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = (await ben.participant.trading.trade_service.propose(lot, 473)).id
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade)
     for household in (ann, ben):
-        await household.sees(trade, TradeState.CONFIRMED)
+        await household.wait_for_trade(trade, TradeState.CONFIRMED)
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
     await ben.participant.trading.trade_service.receive(trade, None)
-    await ann.sees(trade, TradeState.DELIVERED)
+    await ann.wait_for_trade(trade, TradeState.DELIVERED)
     await ann.participant.trading.trade_service.paid(trade, None)
-    await ben.sees(trade, TradeState.SETTLED)
-    await eventually(lambda: held(ben, ann) == held(ann, ann))
+    await ben.wait_for_trade(trade, TradeState.SETTLED)
+    await eventually(lambda: stored_count(ben, ann) == stored_count(ann, ann))
     assert_audit_is_clean(ben)
 
 
@@ -141,11 +143,11 @@ async def test_a_new_node_that_stores_only_the_sellers_chain_tail_can_complete_a
 async def test_a_buyers_latest_proposals_stay_stored_when_newer_entries_exceed_the_quota(
     here: Street,
 ) -> None:
-    ann, ben = await here.settle("ann", "ben")
+    ann, ben = await here.start_connected("ann", "ben")
     lots = [await ann.list() for _ in range(3)]
     await eventually(lambda: all(map(ben.has_lot, lots)))
     trades = [(await ben.participant.trading.trade_service.propose(lot, 473)).id for lot in lots]
-    await ann.sees(trades[-1], TradeState.PROPOSED)
+    await ann.wait_for_trade(trades[-1], TradeState.PROPOSED)
     await list_many(ben, 100)
     await eventually(lambda: head(ann, ben) == head(ben, ben))
     assert {trade.id for trade in ann.participant.trading.trade_service.open_trades()} == set(
@@ -153,7 +155,7 @@ async def test_a_buyers_latest_proposals_stay_stored_when_newer_entries_exceed_t
     )
     assert_audit_is_clean(ann)
     await ann.participant.trading.trade_service.accept(trades[-1])
-    await ben.sees(trades[-1], TradeState.CONFIRMED)
+    await ben.wait_for_trade(trades[-1], TradeState.CONFIRMED)
 
 
 async def test_a_peer_serves_its_partial_copy_of_a_chain_while_the_author_is_offline(
@@ -164,21 +166,21 @@ async def test_a_peer_serves_its_partial_copy_of_a_chain_while_the_author_is_off
     cyd = await here.open("cyd")
     await cyd.vouch(ann)
     await cyd.join(ben)
-    await eventually(lambda: held(cyd, ann) == UNVOUCHED_ENTRIES)
+    await eventually(lambda: stored_count(cyd, ann) == UNVOUCHED_ENTRIES)
     described = partial_chain(cyd.participant, ann.author)
     assert described is not None
     assert (described["entries_known"], described["remedy"]) == (101, "connect")
     await ann.start()
     await cyd.join(ann)
-    await eventually(lambda: held(cyd, ann) == 101)
+    await eventually(lambda: stored_count(cyd, ann) == 101)
 
 
 @pytest.mark.slow
 async def test_listings_are_hidden_while_newer_entries_are_known_but_unavailable(
     tmp_path: Path,
 ) -> None:
-    async with street(MemoryMaker(), tmp_path) as here:
-        ann, cyd = await here.settle("ann", "cyd")
+    async with street(MemoryNetworkFactory(), tmp_path) as here:
+        ann, cyd = await here.start_connected("ann", "cyd")
         await cyd.vouch(ann)
         eggs, lamp = await ann.list(name="Eggs"), await ann.list(name="Lamp")
         await eventually(lambda: cyd.has_lot(eggs) and cyd.has_lot(lamp))
@@ -197,7 +199,7 @@ async def test_listings_are_hidden_while_newer_entries_are_known_but_unavailable
         await cyd.restart()
         await eventually(lambda: cyd.participant.market.is_whole)
         assert not cyd.has_lot(eggs)
-        assert held(cyd, ann) == 3
+        assert stored_count(cyd, ann) == 3
         assert "listings are hidden" in partial_chain_notes(cyd.participant)[0]
         with pytest.raises(RefusedError, match="may have changed"):
             await cyd.participant.trading.trade_service.propose(eggs, 473)
@@ -322,7 +324,7 @@ async def test_a_forged_chain_head_from_a_peer_does_not_hide_the_authors_listing
 async def test_a_few_new_entries_are_synced_without_separately_verifying_the_chain_head(
     here: Street, *, is_vouched: bool
 ) -> None:
-    ann, ben = await here.settle("ann", "ben")
+    ann, ben = await here.start_connected("ann", "ben")
     if is_vouched:
         await ben.vouch(ann)
     for count in (1, 3, 1, 3, 1, 3):
@@ -362,11 +364,11 @@ async def test_a_peer_that_serves_only_the_chain_tail_cannot_make_us_drop_a_stor
 async def test_a_proposal_is_no_longer_an_open_trade_once_the_buyers_chain_is_evicted(
     here: Street,
 ) -> None:
-    ann, ben = await here.settle("ann", "ben")
+    ann, ben = await here.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = (await ben.participant.trading.trade_service.propose(lot, 473)).id
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     await ben.stop()
     await ann.participant.chains.forget([ben.author])
     assert ann.participant.trading.trade_service.open_trades() == []
@@ -378,7 +380,7 @@ async def test_a_fork_within_the_tail_is_proven(here: Street) -> None:
     cheat = sybil("cheat", 200)
     other = cheat.fork(195)
     while len(other.records) < len(cheat.records):
-        other.say(200, at_ms=cheat.records[-1].entry.at_ms)
+        other.append_entry(200, at_ms=cheat.records[-1].entry.at_ms)
     await flood(ann, [cheat])
     await flood(cyd, [other])
     await ben.join(ann)

@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import AWAY, HOME, Household, Street, street
 
 from passby.geo.cells import cell_at, cell_text, topic_cell, topics_around
@@ -39,23 +39,23 @@ async def sync_marker(relay: Household, *others: Household) -> None:
 async def complete(taker: Household, lister: Household, lot: bytes) -> None:
     """Run a trade, and wait until both parties see it settled."""
     trade = (await taker.participant.trading.trade_service.propose(lot, 473)).id
-    await lister.sees(trade, TradeState.PROPOSED)
+    await lister.wait_for_trade(trade, TradeState.PROPOSED)
     await eventually(lambda: (seen := lister.trade(trade)) and seen.taker == taker.author)
     await lister.participant.trading.trade_service.accept(trade)
     for party in (taker, lister):
-        await party.sees(trade, TradeState.CONFIRMED)
+        await party.wait_for_trade(trade, TradeState.CONFIRMED)
     await lister.participant.trading.trade_service.handover(trade, taker.code(trade), None)
-    await taker.sees(trade, TradeState.IN_CUSTODY)
+    await taker.wait_for_trade(trade, TradeState.IN_CUSTODY)
     await taker.participant.trading.trade_service.receive(trade, None)
-    await lister.sees(trade, TradeState.DELIVERED)
+    await lister.wait_for_trade(trade, TradeState.DELIVERED)
     await lister.participant.trading.trade_service.paid(trade, None)
     for party in (taker, lister):
-        await party.sees(trade, TradeState.SETTLED)
+        await party.wait_for_trade(trade, TradeState.SETTLED)
 
 
 @pytest.mark.slow
 async def test_a_distant_buyer_completes_a_trade_through_a_peer_in_the_sellers_cell() -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         lister, relay, taker = await settle(lane, lister=HOME, relay=HOME, taker=AWAY)
         taker.participant.followed_chains.travel(topics_around(HOME))
         await relay.join(lister)
@@ -67,7 +67,7 @@ async def test_a_distant_buyer_completes_a_trade_through_a_peer_in_the_sellers_c
 
 @pytest.mark.slow
 async def test_two_users_complete_a_trade_through_a_peer_in_a_distant_cell() -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         lister, relay, taker = await settle(lane, lister=AWAY, relay=FAR, taker=AWAY)
         await relay.join(lister)
         await taker.join(relay)
@@ -80,14 +80,14 @@ async def test_two_users_complete_a_trade_through_a_peer_in_a_distant_cell() -> 
 async def test_a_distant_follower_of_a_buyer_sees_a_public_trade_without_following_the_seller() -> (
     None
 ):
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         ann, relay, cyd, taker = await settle(lane, ann=HOME, relay=HOME, cyd=AWAY, taker=HOME)
         await relay.join(ann)
         await taker.join(relay)
         lot = await ann.list()
         await eventually(lambda: taker.has_lot(lot))
         trade = await taker.participant.trading.trade_service.propose(lot, 100)
-        await ann.sees(trade.id, TradeState.PROPOSED)
+        await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
         # A follower of the taker receives its chain regardless of its cell.
         cyd.participant.following.add(taker.author, cyd.clock())
         await cyd.join(relay)
@@ -97,7 +97,7 @@ async def test_a_distant_follower_of_a_buyer_sees_a_public_trade_without_followi
 
 
 async def test_chains_of_another_town_are_not_kept() -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         here, relay, there = await settle(lane, here=HOME, relay=FAR, there=AWAY)
         await relay.join(here, there)
         lots = [await here.list(), await there.list()]
@@ -108,7 +108,7 @@ async def test_chains_of_another_town_are_not_kept() -> None:
 
 
 async def test_following_an_author_syncs_their_existing_and_future_listings() -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         here, relay, there = await settle(lane, here=HOME, relay=FAR, there=AWAY)
         await relay.join(here, there)
         first = await there.list()
@@ -131,7 +131,7 @@ async def test_following_an_author_syncs_their_existing_and_future_listings() ->
 
 
 async def test_an_author_that_moves_into_a_cell_is_replicated_there_with_its_whole_chain() -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         here, relay, mover = await settle(lane, here=HOME, relay=FAR, mover=AWAY)
         await relay.join(here, mover)
         before = await mover.list()
@@ -148,7 +148,7 @@ async def test_an_author_that_moves_into_a_cell_is_replicated_there_with_its_who
 async def test_an_author_is_not_followed_just_because_a_peer_falsely_claims_they_are_nearby() -> (
     None
 ):
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         here, liar, there = await settle(lane, here=HOME, liar=FAR, there=AWAY)
         # The liar claims that every author is active in every cell that its peers subscribe to.
         everywhere = {topic_cell(HOME), topic_cell(AWAY)}
@@ -167,7 +167,7 @@ async def test_an_author_is_not_followed_just_because_a_peer_falsely_claims_they
 
 @pytest.mark.slow
 async def test_a_restarted_node_keeps_following_the_parties_of_its_trades() -> None:
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         lister, relay, taker = await settle(lane, lister=HOME, relay=HOME, taker=AWAY)
         taker.participant.followed_chains.travel(topics_around(HOME))
         await relay.join(lister)
@@ -175,12 +175,12 @@ async def test_a_restarted_node_keeps_following_the_parties_of_its_trades() -> N
         lot = await lister.list()
         await eventually(lambda: taker.has_lot(lot))
         trade = (await taker.participant.trading.trade_service.propose(lot, 473)).id
-        await lister.sees(trade, TradeState.PROPOSED)
+        await lister.wait_for_trade(trade, TradeState.PROPOSED)
         # Its trip has ended, but its trade has not.
         await taker.restart(relay)
         await lister.participant.trading.trade_service.accept(trade)
         for party in (taker, lister):
-            await party.sees(trade, TradeState.CONFIRMED)
+            await party.wait_for_trade(trade, TradeState.CONFIRMED)
 
 
 def test_followed_authors_are_stored_in_a_private_file(tmp_path: Path) -> None:
@@ -213,8 +213,8 @@ def test_followed_authors_are_restored_from_a_backup(tmp_path: Path) -> None:
 
 
 async def test_the_active_cells_of_an_evicted_chain_are_forgotten() -> None:
-    async with street(MemoryMaker()) as lane:
-        anna, bo = await lane.settle("anna", "bo")
+    async with street(MemoryNetworkFactory()) as lane:
+        anna, bo = await lane.start_connected("anna", "bo")
         lot = await anna.list()
         await eventually(lambda: bo.has_lot(lot))
         interest = bo.participant.followed_chains

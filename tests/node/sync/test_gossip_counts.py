@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import trio
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.node.network.counts import GossipResult
@@ -12,7 +12,7 @@ from passby.protocol.gossip_topics import topic_for
 
 
 async def test_duplicates_and_rejects_are_counted_separately(autojump_clock: object) -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, ben = await here.open("ann"), await here.open("ben")
         await ben.join(ann)
         await trio.sleep(2)

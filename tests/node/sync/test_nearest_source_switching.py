@@ -7,8 +7,8 @@ from itertools import pairwise
 import pytest
 import trio
 import trio.testing
-from tests.ledger.test_sync_order import NETWORK, hear, refused
-from tests.node.networks import MemoryMaker, eventually
+from tests.ledger.test_sync_order import NETWORK, receive_events, refusal_code
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.ledger.sync import SyncSession
@@ -34,8 +34,8 @@ def connected_sessions(features: int = Feature.HOPS) -> tuple[SyncSession, SyncS
 
 
 def exchange(teller: SyncSession, hearer: SyncSession) -> None:
-    hear(teller, hearer.data_to_send())
-    hear(hearer, teller.data_to_send())
+    receive_events(teller, hearer.data_to_send())
+    receive_events(hearer, teller.data_to_send())
 
 
 def test_hop_counts_are_sent_only_for_shared_authors_and_only_when_they_change() -> None:
@@ -47,7 +47,7 @@ def test_hop_counts_are_sent_only_for_shared_authors_and_only_when_they_change()
     teller.hops.tell({B: 3})
     said = teller.data_to_send()
     assert said == encode_message(Hops(((A, 0),)))
-    hear(hearer, said + encode_message(Hops(((C, 1),))))
+    receive_events(hearer, said + encode_message(Hops(((C, 1),))))
     assert hearer.hops.theirs == {B: 3}
 
 
@@ -59,7 +59,9 @@ def test_hop_counts_are_not_sent_to_a_peer_that_does_not_support_them() -> None:
 
 @pytest.mark.parametrize("size", [0, 32, 34, 33 * (SCOPE_AUTHORS_MAX + 1)])
 def test_a_malformed_hops_frame_is_refused(size: int) -> None:
-    assert refused(connected_sessions()[1], frame(FrameKind.HOPS, bytes(size))) is Code.MALFORMED
+    assert (
+        refusal_code(connected_sessions()[1], frame(FrameKind.HOPS, bytes(size))) is Code.MALFORMED
+    )
 
 
 async def row(here: Street) -> list[Household]:
@@ -79,7 +81,7 @@ def hops(homes: list[Household]) -> list[int | None]:
 async def test_a_node_switches_to_a_shorter_path_at_once_and_falls_back_when_a_path_breaks(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, ben, _, _, eve = homes = await row(here)
         await eve.join(ben)
         await eventually(lambda: hops(homes) == [1, 2, 3, 2])
@@ -93,7 +95,7 @@ async def test_a_node_switches_to_a_shorter_path_at_once_and_falls_back_when_a_p
 async def test_a_peer_that_claims_a_short_path_but_withholds_entries_is_not_chosen_again(
     monkeypatch: pytest.MonkeyPatch, autojump_clock: trio.testing.MockClock
 ) -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, _, _, dan, eve = await row(here)
         liar = await here.open("mal")
         await liar.vouch(ann)
@@ -125,7 +127,7 @@ async def test_a_peer_that_claims_a_short_path_but_withholds_entries_is_not_chos
 async def test_the_previous_source_is_used_again_when_the_nearer_one_leaves(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, _, cat, _, eve = await row(here)
         await eve.join(cat)
         await eventually(lambda: hops([ann, eve]) == [3])

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from tests.ledger.authors import Author
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import BRAKE_FLUID, Household, Street, street
 
 from passby.ledger import reputation
@@ -23,7 +23,7 @@ DAY_MS = 24 * 3_600_000
 
 @pytest.fixture
 async def here() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as made:
+    async with street(MemoryNetworkFactory()) as made:
         yield made
 
 
@@ -35,7 +35,7 @@ async def list_many(household: Household, count: int, text: str = "") -> None:
         count -= 100
 
 
-def held(at: Household, of: Household) -> int:
+def stored_count(at: Household, of: Household) -> int:
     """Return how many entries of the chain of `of` the node `at` stores."""
     return len(at.participant.chains.reader.log(of.author, None, SEQ_MAX))
 
@@ -52,30 +52,30 @@ def wanted_seq(at: Household, of: Household) -> int:
 async def test_a_friends_chain_is_stored_in_full_but_a_strangers_only_up_to_the_quota(
     here: Street,
 ) -> None:
-    ann, ben, cyd = await here.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await here.start_connected("ann", "ben", "cyd")
     await ben.vouch(ann)
     await list_many(ann, 300)
-    await eventually(lambda: held(ben, ann) == 301)
+    await eventually(lambda: stored_count(ben, ann) == 301)
     await eventually(lambda: head(cyd, ann) == wanted_seq(cyd, ann) == 301)
-    await eventually(lambda: held(cyd, ann) == UNVOUCHED_ENTRIES)
+    await eventually(lambda: stored_count(cyd, ann) == UNVOUCHED_ENTRIES)
 
 
 async def test_a_strangers_chain_is_also_limited_in_bytes(here: Street) -> None:
-    ann, ben = await here.settle("ann", "ben")
+    ann, ben = await here.start_connected("ann", "ben")
     await list_many(ann, 60, "x" * 1400)
     await eventually(lambda: head(ben, ann) == wanted_seq(ben, ann) == 61)
     size = ben.participant.chains.reader.footprint(ann.author).size
     assert UNVOUCHED_BYTES // 2 < size <= UNVOUCHED_BYTES
-    assert held(ben, ann) < UNVOUCHED_ENTRIES
+    assert stored_count(ben, ann) < UNVOUCHED_ENTRIES
 
 
 @pytest.mark.slow
 async def test_a_newly_vouched_author_is_fetched_completely_at_once(here: Street) -> None:
-    ann, ben = await here.settle("ann", "ben")
+    ann, ben = await here.start_connected("ann", "ben")
     await list_many(ann, 200)
-    await eventually(lambda: held(ben, ann) == UNVOUCHED_ENTRIES)
+    await eventually(lambda: stored_count(ben, ann) == UNVOUCHED_ENTRIES)
     await ben.vouch(ann)
-    await eventually(lambda: held(ben, ann) == 201)
+    await eventually(lambda: stored_count(ben, ann) == 201)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
 
@@ -83,23 +83,23 @@ async def test_a_newly_vouched_author_is_fetched_completely_at_once(here: Street
 async def test_a_chain_over_the_stranger_quota_stops_syncing_while_its_vouch_is_withdrawn(
     here: Street,
 ) -> None:
-    ann, ben = await here.settle("ann", "ben")
+    ann, ben = await here.start_connected("ann", "ben")
     await ben.vouch(ann)
     await list_many(ann, 100)
-    await eventually(lambda: held(ben, ann) == 101)
+    await eventually(lambda: stored_count(ben, ann) == 101)
     await ben.participant.web_of_trust.vouch(ann.author, stands=False)
     assert wanted_seq(ben, ann) <= 101
     await ben.vouch(ann)
     await list_many(ann, 10)
-    await eventually(lambda: held(ben, ann) == 111)
+    await eventually(lambda: stored_count(ben, ann) == 111)
 
 
 async def test_a_friend_of_a_friend_gets_more_than_a_strangers_quota(here: Street) -> None:
-    ann, ben, cyd = await here.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await here.start_connected("ann", "ben", "cyd")
     await ann.vouch(ben)
     await ben.vouch(cyd)
     await list_many(cyd, 150)
-    await eventually(lambda: held(ann, cyd) == 151)
+    await eventually(lambda: stored_count(ann, cyd) == 151)
     assert ann.participant.web_of_trust.has(cyd.author)
 
 
@@ -108,7 +108,7 @@ async def test_the_users_other_device_gets_more_than_a_strangers_quota(here: Str
     laptop = await here.open("laptop", of=phone)
     await laptop.join(phone)
     await list_many(phone, 150)
-    await eventually(lambda: held(laptop, phone) == 151)
+    await eventually(lambda: stored_count(laptop, phone) == 151)
 
 
 @pytest.mark.slow
@@ -127,25 +127,25 @@ async def test_gossiped_entries_count_against_the_same_quota_as_synced_ones(here
 
 @pytest.mark.slow
 async def test_quotas_still_apply_after_a_restart(tmp_path: Path) -> None:
-    async with street(MemoryMaker(), tmp_path) as here:
-        ann, ben, cyd = await here.settle("ann", "ben", "cyd")
+    async with street(MemoryNetworkFactory(), tmp_path) as here:
+        ann, ben, cyd = await here.start_connected("ann", "ben", "cyd")
         await cyd.vouch(ann)
         await list_many(ann, 100)
-        await eventually(lambda: held(ben, ann) == UNVOUCHED_ENTRIES)
-        await eventually(lambda: held(cyd, ann) == 101)
+        await eventually(lambda: stored_count(ben, ann) == UNVOUCHED_ENTRIES)
+        await eventually(lambda: stored_count(cyd, ann) == 101)
         for each in (ben, cyd):
             await each.restart(ann)
         await list_many(ann, 10)
-        await eventually(lambda: held(cyd, ann) == 111)
+        await eventually(lambda: stored_count(cyd, ann) == 111)
         await eventually(lambda: head(ben, ann) == 111)
-        assert held(ben, ann) == UNVOUCHED_ENTRIES
+        assert stored_count(ben, ann) == UNVOUCHED_ENTRIES
 
 
 @pytest.mark.slow
 async def test_two_weeks_of_daily_listing_edits_by_an_unvouched_author_fit_the_quota(
     here: Street,
 ) -> None:
-    ann, ben = await here.settle("ann", "ben")
+    ann, ben = await here.start_connected("ann", "ben")
     lots = [await ann.list(name=f"Thing {number}") for number in range(10)]
     offers = ann.participant.own_offers
     for day in range(14):
@@ -154,9 +154,9 @@ async def test_two_weeks_of_daily_listing_edits_by_an_unvouched_author_fit_the_q
             await offers.change(lot, {"price": cheaper})
         await offers.pause(lots[day % 10])
         await offers.resume(lots[day % 10])
-        await eventually(lambda: held(ben, ann) == held(ann, ann))
+        await eventually(lambda: stored_count(ben, ann) == stored_count(ann, ann))
         here.pass_time(DAY_MS, ann, ben)
-    assert held(ben, ann) > 2 * UNVOUCHED_ENTRIES
+    assert stored_count(ben, ann) > 2 * UNVOUCHED_ENTRIES
     assert not ben.participant.web_of_trust.has(ann.author)
     await ann.participant.own_offers.change(lots[0], {"name": "The last word"})
     newest = offers.newest(lots[0])
@@ -168,13 +168,13 @@ async def test_entries_over_the_quota_are_fetched_as_it_grows_each_day(
     here: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(quotas_module, "ALLOWANCE_LOOK_S", 0.01)
-    ann, ben = await here.settle("ann", "ben")
+    ann, ben = await here.start_connected("ann", "ben")
     await list_many(ann, 100)
-    await eventually(lambda: held(ben, ann) == UNVOUCHED_ENTRIES)
+    await eventually(lambda: stored_count(ben, ann) == UNVOUCHED_ENTRIES)
     here.pass_time(DAY_MS, ann, ben)
-    await eventually(lambda: held(ben, ann) == UNVOUCHED_ENTRIES + UNVOUCHED_ENTRIES_A_DAY)
+    await eventually(lambda: stored_count(ben, ann) == UNVOUCHED_ENTRIES + UNVOUCHED_ENTRIES_A_DAY)
     here.pass_time(DAY_MS, ann, ben)
-    await eventually(lambda: held(ben, ann) == 101)
+    await eventually(lambda: stored_count(ben, ann) == 101)
 
 
 async def test_a_friend_of_a_friend_never_gets_less_storage_quota_than_a_stranger(
@@ -182,16 +182,16 @@ async def test_a_friend_of_a_friend_never_gets_less_storage_quota_than_a_strange
 ) -> None:
     monkeypatch.setattr(reputation, "VOUCHED_ENTRIES", 200)
     monkeypatch.setattr(quotas_module, "ALLOWANCE_LOOK_S", 0.01)
-    ann, ben, cyd = await here.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await here.start_connected("ann", "ben", "cyd")
     await ann.vouch(ben)
     await ben.vouch(cyd)
     quotas = ann.participant.quotas
     await eventually(lambda: quotas.share(cyd.author) == 100)
     await list_many(cyd, 150)
-    await eventually(lambda: held(ann, cyd) >= 100)
+    await eventually(lambda: stored_count(ann, cyd) >= 100)
     here.pass_time(5 * DAY_MS, ann, ben, cyd)
     assert quotas.share(cyd.author) == UNVOUCHED_ENTRIES + 5 * UNVOUCHED_ENTRIES_A_DAY
-    await eventually(lambda: held(ann, cyd) == 151)
+    await eventually(lambda: stored_count(ann, cyd) == 151)
 
 
 async def test_backdated_entries_do_not_raise_an_authors_quota(here: Street) -> None:
@@ -210,12 +210,14 @@ async def test_backdated_entries_do_not_raise_an_authors_quota(here: Street) -> 
 
 @pytest.mark.slow
 async def test_quota_growth_continues_after_a_restart(tmp_path: Path) -> None:
-    async with street(MemoryMaker(), tmp_path) as here:
-        ann, ben = await here.settle("ann", "ben")
+    async with street(MemoryNetworkFactory(), tmp_path) as here:
+        ann, ben = await here.start_connected("ann", "ben")
         await list_many(ann, 200)
-        await eventually(lambda: held(ben, ann) == UNVOUCHED_ENTRIES)
+        await eventually(lambda: stored_count(ben, ann) == UNVOUCHED_ENTRIES)
         reader = ben.participant.chains.reader
         await eventually(lambda: reader.known_since(ann.author))
         here.pass_time(3 * DAY_MS, ann, ben)
         await ben.restart(ann)
-        await eventually(lambda: held(ben, ann) == UNVOUCHED_ENTRIES + 3 * UNVOUCHED_ENTRIES_A_DAY)
+        await eventually(
+            lambda: stored_count(ben, ann) == UNVOUCHED_ENTRIES + 3 * UNVOUCHED_ENTRIES_A_DAY
+        )

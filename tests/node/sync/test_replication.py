@@ -8,8 +8,8 @@ from itertools import pairwise
 
 import pytest
 import trio
-from tests.ledger.test_sync_order import NETWORK, hear, refused
-from tests.node.networks import MemoryMaker, eventually
+from tests.ledger.test_sync_order import NETWORK, receive_events, refusal_code
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.ledger.limits import UNVOUCHED_ENTRIES
@@ -48,7 +48,7 @@ def published(home: Household, monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
 async def test_new_entries_are_forwarded_without_gossip_and_only_within_the_quota(
     autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, *others = await strangers(here)
         gossiped = published(ann, monkeypatch)
         for _ in range(UNVOUCHED_ENTRIES - 2):
@@ -70,7 +70,7 @@ async def test_a_burst_of_40_entries_reaches_a_peer_three_hops_away(
     autojump_clock: object,
 ) -> None:
     """The burst is larger than the range of entries that one chain subscription covers."""
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, *_, dan = await strangers(here)
         async with trio.open_nursery() as nursery:
             for _ in range(40):
@@ -83,7 +83,7 @@ async def test_a_burst_of_40_entries_reaches_a_peer_three_hops_away(
 async def test_an_edited_offer_never_disappears_from_the_book_during_the_change(
     autojump_clock: object, before: int
 ) -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, *others = await strangers(here)
         for _ in range(before + 1):
             lot = await ann.list()
@@ -103,7 +103,7 @@ async def test_a_peer_that_does_not_support_chain_subscriptions_is_notified_by_g
     autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(replication, "FEATURES", replication.FEATURES & ~Feature.AWAIT)
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, *_, dan = await strangers(here)
         gossiped = published(ann, monkeypatch)
         lot = await ann.list()
@@ -116,8 +116,8 @@ async def test_subscriptions_to_idle_strangers_do_not_block_syncing_new_authors(
 ) -> None:
     for module in ("fetch", "serve"):
         monkeypatch.setattr(f"passby.ledger.sync_{module}.WANTS_OPEN_MAX", 6)
-    async with street(MemoryMaker()) as here:
-        ben, cat = await here.settle("ben", "cat")
+    async with street(MemoryNetworkFactory()) as here:
+        ben, cat = await here.start_connected("ben", "cat")
         for number in range(10):
             stranger = await here.open(f"stranger {number}")
             await stranger.join(ben)
@@ -128,7 +128,7 @@ async def test_subscriptions_to_idle_strangers_do_not_block_syncing_new_authors(
 async def test_evicting_an_author_ends_the_subscription_to_their_chain(
     autojump_clock: object,
 ) -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, *_, dan = await strangers(here)
         sources = dan.participant.replication.eager.at
         assert ann.author in sources
@@ -139,8 +139,11 @@ async def test_evicting_an_author_ends_the_subscription_to_their_chain(
 async def test_a_peer_that_claims_a_chain_and_disconnects_does_not_block_other_sources(
     autojump_clock: object,
 ) -> None:
-    async with street(MemoryMaker()) as here:
-        (ann, ben), (cat, eve) = await here.settle("ann", "ben"), await here.settle("cat", "eve")
+    async with street(MemoryNetworkFactory()) as here:
+        (ann, ben), (cat, eve) = (
+            await here.start_connected("ann", "ben"),
+            await here.start_connected("cat", "eve"),
+        )
         await ann.list()
         await trio.sleep(3)
         sync = cat.participant.replication
@@ -159,10 +162,10 @@ def test_a_chain_subscription_with_an_invalid_sequence_range_is_refused(
     first: int, last: int
 ) -> None:
     one, other = (SyncSession(NETWORK, {}, lambda _: SEQ_MAX, Feature.AWAIT) for _ in range(2))
-    hear(other, one.data_to_send())
+    receive_events(other, one.data_to_send())
     other.data_to_send()
     said = frame(FrameKind.AWAIT, bytes(32) + struct.pack(">II", first, last))
-    assert refused(other, said) is Code.BAD_FIELD
+    assert refusal_code(other, said) is Code.BAD_FIELD
 
 
 async def test_sync_tasks_do_not_wake_up_while_the_network_is_idle(autojump_clock: object) -> None:
@@ -172,7 +175,7 @@ async def test_sync_tasks_do_not_wake_up_while_the_network_is_idle(autojump_cloc
         def before_task_step(self, task: trio.lowlevel.Task) -> None:
             woken.append(task.name)
 
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, *_ = await strangers(here)
         await trio.sleep(10)
         trio.lowlevel.add_instrument(Steps())

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import trio
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
 
 
 async def test_the_lag_shows_a_backlog_until_it_is_fetched(autojump_clock: object) -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, ben = await here.open("ann"), await here.open("ben")
         await ben.join(ann)
         lot = await ann.list()

@@ -7,7 +7,7 @@ import math
 import pytest
 import trio
 import trio.testing
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, street
 
 from passby.ledger.sync_events import Wanted
@@ -18,7 +18,7 @@ from passby.node.storage.limits import SYNC_STALL_S
 
 @pytest.mark.slow
 async def test_a_node_switches_to_syncing_a_chain_from_the_peer_that_delivers_it_soonest() -> None:
-    maker = MemoryMaker()
+    maker = MemoryNetworkFactory()
     maker.world.air.weather = NetworkFaults(delay_s=(0.4, 0.4), loss=1)
     async with street(maker) as here:
         ann, ben, cat, dan = [await here.open(name) for name in ("ann", "ben", "cat", "dan")]
@@ -42,7 +42,7 @@ async def test_a_node_switches_to_syncing_a_chain_from_the_peer_that_delivers_it
 async def test_a_peer_that_trickles_a_chain_is_replaced_as_its_source(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         ann, ben, cat, dan = [await here.open(name) for name in ("ann", "ben", "cat", "dan")]
         await ben.join(ann)
         await cat.join(ann)
@@ -95,7 +95,7 @@ class Trickle:
 async def test_a_peer_that_was_stalled_during_a_request_is_asked_again(
     monkeypatch: pytest.MonkeyPatch, autojump_clock: trio.testing.MockClock
 ) -> None:
-    maker = MemoryMaker()
+    maker = MemoryNetworkFactory()
     # All gossip is lost, so entries arrive only by sync.
     maker.world.air.weather = NetworkFaults(delay_s=(0.02, 0.02), loss=1)
     async with street(maker) as here:

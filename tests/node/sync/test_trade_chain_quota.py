@@ -9,7 +9,7 @@ import os
 from collections.abc import AsyncIterator
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 from tests.node.sync.test_trade_chains import advance, head, propose
 
@@ -33,7 +33,7 @@ async def lane(monkeypatch) -> AsyncIterator[Street]:
     monkeypatch.setattr(quotas, "CROWD_BYTES", POOL_BYTES)
     for pool in ("RESERVED_BYTES", "INCOMING_BYTES", "UNRESERVED_BYTES"):
         monkeypatch.setattr(_trade_chain_quota, pool, POOL_BYTES)
-    async with street(MemoryMaker()) as opened:
+    async with street(MemoryNetworkFactory()) as opened:
         yield opened
 
 
@@ -61,10 +61,10 @@ async def test_a_flood_of_trade_chains_does_not_evict_listings_or_accepted_trade
     lane, monkeypatch
 ):
     monkeypatch.setattr(quotas, "STRANGERS_BURST", 0)
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     accepted = await propose(ben, ann)
     await advance(ben, ann, accepted.id, TradeState.CONFIRMED)
-    await cyd.sees(accepted.id, TradeState.CONFIRMED)
+    await cyd.wait_for_trade(accepted.id, TradeState.CONFIRMED)
     unanswered = await propose(ben, ann)
     for household in (ann, ben, cyd):
         await flood(household, accepted)
@@ -81,10 +81,10 @@ async def test_a_flood_of_trade_chains_does_not_evict_listings_or_accepted_trade
 async def test_a_third_party_evicts_a_trade_chain_along_with_the_sellers_but_the_parties_keep_it(
     lane, monkeypatch
 ):
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     trade = await propose(ben, ann)
     await advance(ben, ann, trade.id, TradeState.CONFIRMED)
-    await cyd.sees(trade.id, TradeState.CONFIRMED)
+    await cyd.wait_for_trade(trade.id, TradeState.CONFIRMED)
     monkeypatch.setattr(quotas, "CROWD_BYTES", 0)
     monkeypatch.setattr(Reason.SELLER, "pool_bytes", 0)
     await ann.list()
@@ -94,7 +94,7 @@ async def test_a_third_party_evicts_a_trade_chain_along_with_the_sellers_but_the
 
 async def test_an_overlong_trade_chain_is_truncated_but_keeps_its_proposal(lane, monkeypatch):
     monkeypatch.setattr(_trade_chain_quota, "UNRESERVED_BYTES", 2**20)
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     records = trade_chain(await propose(ben, ann), proposals=100)
     chain = records[0].entry.author
     await ben.participant.chains.admit(records, SignatureCheck.EACH)

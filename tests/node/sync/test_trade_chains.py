@@ -11,9 +11,9 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import AWAY, HOME, Household, Street, street
-from tests.node.trade.test_trade_service_after_acceptance import bring_back, lent
+from tests.node.trade.test_trade_service_after_acceptance import lent_trade, return_loan
 
 from passby.geo.cells import cell_at, topic_cell
 from passby.ledger.store_sqlite import MemoryStore
@@ -35,7 +35,7 @@ FAR = cell_at(48.858, 2.294)
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as opened:
+    async with street(MemoryNetworkFactory()) as opened:
         yield opened
 
 
@@ -70,7 +70,7 @@ async def advance(buyer: Household, seller: Household, trade: bytes, to: TradeSt
     elif to is TradeState.SETTLED:
         await service(seller).paid(trade, None)
     for party in (buyer, seller):
-        await party.sees(trade, to)
+        await party.wait_for_trade(trade, to)
 
 
 STATES = (TradeState.CONFIRMED, TradeState.IN_CUSTODY, TradeState.DELIVERED, TradeState.SETTLED)
@@ -93,17 +93,17 @@ def copy_of(household: Household, *authors: bytes) -> MemoryStore:
 async def test_a_trade_chain_syncs_to_followers_of_the_seller_but_not_to_followers_of_the_buyer(
     lane,
 ):
-    ann, ben, relay = await lane.settle("ann", "ben", "relay")
+    ann, ben, relay = await lane.start_connected("ann", "ben", "relay")
     trade = await propose(ben, ann)
     cyd = await lane.open("cyd", home=AWAY)
     cyd.participant.following.add(ben.author, cyd.clock())
     await cyd.join(relay)
-    await relay.sees(trade.id, TradeState.PROPOSED)
+    await relay.wait_for_trade(trade.id, TradeState.PROPOSED)
     marker = await relay.list()
     await eventually(lambda: cyd.participant.chains.reader.record(marker))
     assert cyd.trade(trade.id) is None
     cyd.participant.following.add(ann.author, cyd.clock())
-    await cyd.sees(trade.id, TradeState.PROPOSED)
+    await cyd.wait_for_trade(trade.id, TradeState.PROPOSED)
 
 
 async def test_a_private_purchase_completes_through_a_peer_outside_the_offers_cell(lane):
@@ -114,20 +114,20 @@ async def test_a_private_purchase_completes_through_a_peer_outside_the_offers_ce
 
 
 async def test_nodes_unsubscribe_from_a_trade_chain_once_the_trade_is_settled(lane):
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     trade = await propose(ben, ann)
     chain = trade.propose.author
     await eventually(lambda: chain in cyd.participant.replication.eager.at)
     for state in STATES:
         await advance(ben, ann, trade.id, state)
-    await cyd.sees(trade.id, TradeState.SETTLED)
+    await cyd.wait_for_trade(trade.id, TradeState.SETTLED)
     nodes = [household.participant for household in (ann, ben, cyd)]
     await eventually(lambda: not any(chain in node.replication.eager.at for node in nodes))
 
 
 async def test_the_sync_scope_names_neither_the_trade_chain_nor_a_trade_partner_who_is_nearby(lane):
     """A partner in a subscribed map cell is already covered by that cell."""
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     await ann.vouch(cyd)
     for household in (ben, cyd):
         await household.list()
@@ -138,14 +138,14 @@ async def test_the_sync_scope_names_neither_the_trade_chain_nor_a_trade_partner_
 
 @pytest.mark.usefixtures("public_trades")
 async def test_the_buyers_sync_scope_includes_the_seller_after_a_public_trade(lane):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await settled(ben, ann)
     await eventually(lambda: scope_authors(ben) == {ann.author})
 
 
 async def test_a_cancellation_is_marked_unsent_until_a_peer_has_received_it(lane, monkeypatch):
     monkeypatch.setattr("passby.node.trade._unsent_steps._RETRY_S", 0.05)
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     trade = await propose(ben, ann)
     await ben.restart()
     async with trade_step(ben.participant, trade.id):
@@ -159,7 +159,7 @@ async def test_a_cancellation_is_marked_unsent_until_a_peer_has_received_it(lane
 
 async def test_a_step_that_was_sent_before_a_restart_counts_as_replicated(lane, monkeypatch):
     monkeypatch.setattr("passby.node.sync._progress._UNREQUESTED_S", 0)
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     chain = (await settled(ben, ann)).propose.author
     await ben.restart(ann)
     await eventually(lambda: any(ben.participant.replication.synced_peers.values()))
@@ -168,7 +168,7 @@ async def test_a_step_that_was_sent_before_a_restart_counts_as_replicated(lane, 
 
 @pytest.mark.parametrize("is_rolled_back", [False, True])
 async def test_a_trade_continues_after_a_restart_at_each_step(lane, is_rolled_back):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     snapshot = copy_of(ben)
@@ -182,7 +182,7 @@ async def test_a_trade_continues_after_a_restart_at_each_step(lane, is_rolled_ba
             await ann.restart()
         await ben.start()
         await ben.join(ann)
-        await ben.sees(trade.id, state)
+        await ben.wait_for_trade(trade.id, state)
         await eventually(lambda: ben.trade(trade.id).taker == ben.author)
     assert head(ann, trade.propose.author) == head(ben, trade.propose.author) == 4
     assert not ann.participant.chains.reader.evidence()
@@ -191,7 +191,7 @@ async def test_a_trade_continues_after_a_restart_at_each_step(lane, is_rolled_ba
 async def test_a_peers_claim_of_a_longer_trade_chain_blocks_signing_until_it_times_out(
     lane, monkeypatch
 ):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     trade = await propose(ben, ann)
     named_seq = SyncSession.named_seq
     monkeypatch.setattr(
@@ -208,22 +208,22 @@ async def test_a_peers_claim_of_a_longer_trade_chain_blocks_signing_until_it_tim
 async def test_a_buyer_who_lost_a_trade_chain_fetches_it_from_a_peer_that_follows_the_seller(
     lane, tmp_path: Path
 ):
-    ann, relay = await lane.settle("ann", "relay")
+    ann, relay = await lane.start_connected("ann", "relay")
     ben = await lane.open("ben", home=AWAY)
     ben.private = replace(ben.private, talk_path=tmp_path / "talk.json")
     await ben.restart(ann)
     trade = await propose(ben, ann)
-    await relay.sees(trade.id, TradeState.PROPOSED)
+    await relay.wait_for_trade(trade.id, TradeState.PROPOSED)
     ben.store = copy_of(ben, ben.author)
     await ben.restart(relay)
-    await ben.sees(trade.id, TradeState.PROPOSED)
+    await ben.wait_for_trade(trade.id, TradeState.PROPOSED)
 
 
 async def test_a_declined_purchase_stays_readable_after_the_sellers_older_entries_are_dropped(lane):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     trade = await propose(ben, ann)
     await service(ann).cancel(trade.id)
-    await ben.sees(trade.id, TradeState.DECLINED)
+    await ben.wait_for_trade(trade.id, TradeState.DECLINED)
     for _ in range(100):
         await ann.list()
     await eventually(lambda: head(ben, ann.author) == head(ann, ann.author))
@@ -235,7 +235,7 @@ async def test_a_declined_purchase_stays_readable_after_the_sellers_older_entrie
 async def test_a_backup_with_no_room_for_other_users_chains_still_restores_a_whole_trade(
     lane, tmp_path: Path, role
 ):
-    ann, ben = await lane.settle("ann", "ben", home=HOME)
+    ann, ben = await lane.start_connected("ann", "ben", home=HOME)
     user = ben if role == "buyer" else ann
     user.private = replace(user.private, talk_path=tmp_path / "talk.json")
     await user.restart(ann if user is ben else ben)
@@ -256,7 +256,7 @@ async def test_a_sellers_friend_enters_the_buyers_sync_scope_only_once_the_buyer
     lane,
 ):
     """Trading with the seller is not enough. The friend has no listings."""
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     await ann.vouch(cyd)
     await settled(ben, ann)
     await eventually(lambda: ben.participant.web_of_trust.has(cyd.author))
@@ -291,9 +291,9 @@ async def test_the_sync_scope_includes_a_distant_seller_during_a_trade_unless_a_
 
 async def test_the_sync_scope_includes_a_distant_lender_until_the_item_is_returned(lane):
     ann, ben = await distant_pair(lane)
-    trade = await lent(ann, ben)
+    trade = await lent_trade(ann, ben)
     assert scope_authors(ben) == {ann.author}
-    await bring_back(ann, ben, trade)
+    await return_loan(ann, ben, trade)
     await eventually(lambda: not scope_authors(ben))
 
 
@@ -302,7 +302,7 @@ async def test_a_distant_seller_stays_in_the_sync_scope_for_a_month_after_a_requ
     trade = await propose(ben, ann)
     lane.pass_time(10 * DAY_MS, ann, ben)
     await ben.restart()
-    await ben.sees(trade.id, TradeState.LAPSED)
+    await ben.wait_for_trade(trade.id, TradeState.LAPSED)
     await eventually(lambda: scope_authors(ben) == {ann.author})
     lane.pass_time(30 * DAY_MS, ben)
     await ben.list()

@@ -4,7 +4,7 @@ import shutil
 
 import msgspec
 import trio
-from tests.node.strangers import accepted, visit
+from tests.node.strangers import accepted_trade, online_session
 
 from passby.ledger.entry_drafts import Draft
 from passby.node.api.messages import MessagesApi
@@ -33,15 +33,15 @@ def trades_api(device):
     return device.api[1]
 
 
-def shown(device, trade):
+def trade_json(device, trade):
     return trades_api(device).trade(trade.hex())
 
 
-async def step(device, trade, name, **fields):
+async def take_step(device, trade, name, **fields):
     return await trades_api(device).step(trade.hex(), name, msgspec.convert(fields, StepBody))
 
 
-def booked(device, trade):
+def booked_payments(device, trade):
     """Return (time in ms, amount) for each payment and refund that a device has for a trade."""
     deals = TotalsApi(device.node).deals_of(trade.hex())
     return [(deal["at_ms"], deal["minor"]) for deal in deals if deal["minor"]]
@@ -88,21 +88,21 @@ async def revoke(lost, by):
     )
 
 
-async def in_turns(*devices, rounds=2):
+async def sync_in_turns(*devices, rounds=2):
     """Bring the devices online one at a time, `rounds` times each, so that they sync."""
     for device in devices * rounds:
-        async with visit(device):
+        async with online_session(device):
             pass
 
 
-async def handed_over(seller, buyer, *, is_paid=False, **changes):
-    trade = await accepted(seller, buyer, **(CHAIR | changes))
-    async with visit(buyer):
-        code = shown(buyer, trade)["code"]
-    async with visit(seller):
-        await step(seller, trade, "handover", code=code)
+async def handed_over_trade(seller, buyer, *, is_paid=False, **changes):
+    trade = await accepted_trade(seller, buyer, **(CHAIR | changes))
+    async with online_session(buyer):
+        code = trade_json(buyer, trade)["code"]
+    async with online_session(seller):
+        await take_step(seller, trade, "handover", code=code)
         if is_paid:
-            await step(seller, trade, "paid")
-    async with visit(buyer):
-        await step(buyer, trade, "receive")
+            await take_step(seller, trade, "paid")
+    async with online_session(buyer):
+        await take_step(buyer, trade, "receive")
     return trade

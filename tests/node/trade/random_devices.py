@@ -20,11 +20,11 @@ from tests.node.trade.devices import (
     CHAIR,
     another_device,
     back_up,
-    booked,
+    booked_payments,
     restore,
     revoke,
-    shown,
-    step,
+    take_step,
+    trade_json,
 )
 
 from passby.node.api.trade_json import shown_trade
@@ -88,7 +88,7 @@ def summary(device, trade):
         ],
         "deposits": [(deposit["state"], deposit["confirmed"]) for deposit in json["deposits"]],
         "issue": view.agreement.issue,
-        "books": booked(device, trade),
+        "books": booked_payments(device, trade),
         "events": [(event.at_ms, event.id.hex()[:8]) for event in view.agreement.events],
     }
 
@@ -134,9 +134,9 @@ class Run:
                     (await buyer.trading.trade_service.propose(lot, 1, shown_deposits=[2000])).id
                 )
             await trio.sleep(5)
-            await step(ann, self.trades[0], "accept")
+            await take_step(ann, self.trades[0], "accept")
             await trio.sleep(5)
-            self.codes[self.trades[0], "handover"] = shown(ben, self.trades[0])["code"]
+            self.codes[self.trades[0], "handover"] = trade_json(ben, self.trades[0])["code"]
         for person in self.people:
             if self.rng.random() < 0.7:
                 self.counts["second device"] += 1
@@ -171,7 +171,7 @@ class Run:
     async def act(self, device, trade):
         if device.node.chains.reader.record(trade) is None:
             return
-        json, rng = shown(device, trade), self.rng
+        json, rng = trade_json(device, trade), self.rng
         for name, code in (("handover", json["code"]), ("return", json["back_code"])):
             self.codes[trade, name] = code or self.codes.get((trade, name))
         is_forwarded = device.node.device_rpc.is_own(bytes.fromhex(json["other_device"] or ""))
@@ -201,7 +201,7 @@ class Run:
             "amount": 1,
         }
         try:
-            await step(device, trade, name, **fields)
+            await take_step(device, trade, name, **fields)
         except RevealError:  # the user would be asked first
             self.counts["would reveal the buyer"] += 1
         except (RefusedError, UsageError):

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from typing import Any, Final
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.geo.cells import cell_at, cell_text
@@ -23,7 +23,7 @@ PRICE: Final = {"minor": 1500, "per_amount": 1, "currency": "EUR"}
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -32,7 +32,7 @@ async def request_then_edit(ann: Household, ben: Household, **changes: Any) -> t
     lot = await ann.list(name="Curtains", unit="H87", amount=1, price=PRICE)
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, 1)
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     return await ann.participant.own_offers.change(lot, changes), trade.id
 
 
@@ -54,14 +54,14 @@ def trades_of(who: Household) -> TradesApi:
 
 @pytest.mark.slow
 async def test_accepting_after_a_price_cut_trades_at_the_lower_price(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot, before = await request_then_edit(ann, ben, price={**PRICE, "minor": 1300})
     await eventually(lambda: ben.has_lot(lot))
     for _ in range(2):  # a second tap changes nothing
         with pytest.raises(LoweredPriceError):
             await ann.participant.trading.trade_service.accept(before)
     await eventually(lambda: amounts_owed(ann) == amounts_owed(ben) == [1300])
-    taken_back = await ben.sees(before, TradeState.CANCELLED)
+    taken_back = await ben.wait_for_trade(before, TradeState.CANCELLED)
     assert list(taken_back.called_off_freely(ben.participant.chains.sealed)) == []
     instead = ann.participant.trading.lowered_price_acceptor.instead_of(
         ann.participant.trading.trade_service.trade(before)
@@ -71,13 +71,13 @@ async def test_accepting_after_a_price_cut_trades_at_the_lower_price(lane: Stree
 
 
 async def test_accepting_again_from_a_stale_page_changes_nothing(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot, before = await request_then_edit(ann, ben, price={**PRICE, "minor": 1300})
     await eventually(lambda: ben.has_lot(lot))
     with pytest.raises(LoweredPriceError):
         await ann.participant.trading.trade_service.accept(before)
     await eventually(lambda: amounts_owed(ann) == [1300])
-    await ann.sees(before, TradeState.CANCELLED)
+    await ann.wait_for_trade(before, TradeState.CANCELLED)
     after = await trades_of(ann).step(before.hex(), "accept", StepBody())
     assert (after["id"] != before.hex(), after["state"]) == (True, "CONFIRMED")
 
@@ -85,13 +85,13 @@ async def test_accepting_again_from_a_stale_page_changes_nothing(lane: Street) -
 async def test_accepting_a_withdrawn_request_fails_even_if_the_buyer_has_another_accepted_one(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list(name="Curtains", unit="H87", amount=1, price=PRICE)
     await eventually(lambda: ben.has_lot(lot))
     before, since = [await ben.participant.trading.trade_service.propose(lot, 1) for _ in range(2)]
     await ben.participant.trading.trade_service.cancel(before.id)
-    await ann.sees(before.id, TradeState.CANCELLED)
-    await ann.sees(since.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(before.id, TradeState.CANCELLED)
+    await ann.wait_for_trade(since.id, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(since.id)
     with pytest.raises(RefusedError, match="has ended"):
         await trades_of(ann).step(before.id.hex(), "accept", StepBody())
@@ -99,11 +99,11 @@ async def test_accepting_a_withdrawn_request_fails_even_if_the_buyer_has_another
 
 @pytest.mark.slow
 async def test_a_buyer_who_was_offline_also_pays_the_lower_price(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list(name="Curtains", unit="H87", amount=1, price=PRICE)
     await eventually(lambda: ben.has_lot(lot))
     before = await ben.participant.trading.trade_service.propose(lot, 1)
-    await ann.sees(before.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(before.id, TradeState.PROPOSED)
     await ben.stop()
     await ann.participant.own_offers.change(lot, {"price": {**PRICE, "minor": 1300}})
     with pytest.raises(LoweredPriceError):
@@ -114,7 +114,7 @@ async def test_a_buyer_who_was_offline_also_pays_the_lower_price(lane: Street) -
 
 
 async def test_accepting_after_a_price_rise_keeps_the_requested_price(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     _, before = await request_then_edit(ann, ben, price={**PRICE, "minor": 2000})
     await ann.participant.trading.trade_service.accept(before)
     await eventually(lambda: amounts_owed(ben) == [1500])
@@ -123,7 +123,7 @@ async def test_accepting_after_a_price_rise_keeps_the_requested_price(lane: Stre
 async def test_a_price_cut_needs_the_buyers_consent_if_the_pickup_location_changed_too(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     place = cell_text(cell_at(52.36, 4.91))
     lot, before = await request_then_edit(ann, ben, price={**PRICE, "minor": 1300}, cell=place)
     with pytest.raises(LoweredPriceError):

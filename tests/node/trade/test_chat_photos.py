@@ -9,7 +9,16 @@ from functools import cache
 import pytest
 import trio
 from PIL import Image
-from tests.node.strangers import ALWAYS_ON, accepted, listed, notices, states, story, visit, write
+from tests.node.strangers import (
+    ALWAYS_ON,
+    accepted_trade,
+    message_states,
+    notification_texts,
+    online_session,
+    publish_offer,
+    send_message,
+    simulated_test,
+)
 
 from passby.node.features.mailbox import _quota
 from passby.node.features.mailbox._admission import Admission
@@ -61,51 +70,53 @@ def files(world, household):
 async def second_device(world, owner):
     device = world.add(f"{owner.name}'s phone")
     device.root = owner.root
-    async with visit(owner), visit(device):
+    async with online_session(owner), online_session(device):
         pass
     return device
 
 
 @pytest.mark.parametrize("setup", ALWAYS_ON)
-@story
+@simulated_test
 async def test_chat_photos_arrive_both_ways_and_the_mailbox_node_cannot_read_them(
     world, ann, ben, setup
 ):
-    lot = await listed(ann)
-    async with visit(ben):
+    lot = await publish_offer(ann)
+    async with online_session(ben):
         await send_photo(ben, ann, lot)
     assert deliveries(ben, lot) == ["held"]
     (mail,) = held_photos(world.hub)
     assert jpeg(0)[-40:] not in world.hub.node.mailbox_server.room.sealed(mail)
-    async with visit(ann, after_h=100):
+    async with online_session(ann, after_h=100):
         assert await has_photo(ann)
-        assert notices(ann) == ["Message from Ben about “Brake fluid DOT 4”: Photo: The label"]
+        assert notification_texts(ann) == [
+            "Message from Ben about “Brake fluid DOT 4”: Photo: The label"
+        ]
         await send_photo(ann, ben, lot, 1)
-    async with visit(ben):
+    async with online_session(ben):
         assert await has_photo(ben, 1)
         assert deliveries(ben, lot)[0] == "sent"
     assert world.hub.node.mailbox_server.room.all() == []
 
 
 @pytest.mark.parametrize("setup", [Setup.INTERMITTENT])
-@story
+@simulated_test
 async def test_a_neighbour_delivers_a_stored_chat_photo_after_restarting(world, ann, ben, setup):
     cem = world.add("Cem")
-    async with visit(cem):
-        lot = await listed(ann)
-    async with visit(cem), visit(ben):
+    async with online_session(cem):
+        lot = await publish_offer(ann)
+    async with online_session(cem), online_session(ben):
         await send_photo(ben, ann, lot)
-    async with visit(cem), visit(ann):
+    async with online_session(cem), online_session(ann):
         assert await has_photo(ann)
 
 
-@story
+@simulated_test
 async def test_a_chat_photo_is_forwarded_through_a_node_whose_mailbox_is_off(world, ann, ben):
-    lot = await listed(ann)
+    lot = await publish_offer(ann)
     world.hub.node.part(Admission).turn(on=False)
-    async with visit(ann):
+    async with online_session(ann):
         world.running.remove(ann)  # so that Ben does not dial her
-        async with visit(ben):
+        async with online_session(ben):
             assert not ben.node.messenger.is_here(ann.key.public)
             await send_photo(ben, ann, lot)
         world.running.append(ann)
@@ -113,17 +124,17 @@ async def test_a_chat_photo_is_forwarded_through_a_node_whose_mailbox_is_off(wor
 
 
 @pytest.mark.parametrize("setup", ALWAYS_ON)
-@story
+@simulated_test
 async def test_polling_the_status_of_a_photo_in_a_mailbox_does_not_upload_it_again(
     world, ann, ben, setup, monkeypatch
 ):
-    lot, large_writes, send_all = await listed(ann), [], MemoryStream.send_all
+    lot, large_writes, send_all = await publish_offer(ann), [], MemoryStream.send_all
 
     async def record(stream, data):
         large_writes.append(is_photo_size(len(data)))
         await send_all(stream, data)
 
-    async with visit(ben):
+    async with online_session(ben):
         await send_photo(ben, ann, lot)
         await trio.sleep(30)
         monkeypatch.setattr(MemoryStream, "send_all", record)
@@ -132,117 +143,123 @@ async def test_polling_the_status_of_a_photo_in_a_mailbox_does_not_upload_it_aga
     assert not any(large_writes)
 
 
-@story
+@simulated_test
 async def test_both_users_other_devices_get_the_photo(world, ann, ben):
     anns_phone, bens_phone = await second_device(world, ann), await second_device(world, ben)
-    lot = await listed(ann)
-    async with visit(ben):
+    lot = await publish_offer(ann)
+    async with online_session(ben):
         await send_photo(ben, ann, lot)
     for device, state in ((ann, "in"), (anns_phone, "in"), (bens_phone, "sent")):
-        async with visit(device):
+        async with online_session(device):
             await trio.sleep(60)
             assert await has_photo(device)
-            assert states(device, lot) == [state]
+            assert message_states(device, lot) == [state]
     assert deliveries(bens_phone, lot) == ["unknown"]
-    assert notices(anns_phone) == ["Message from Ben about “Brake fluid DOT 4”: Photo: The label"]
+    assert notification_texts(anns_phone) == [
+        "Message from Ben about “Brake fluid DOT 4”: Photo: The label"
+    ]
 
 
-@story
+@simulated_test
 async def test_a_newly_added_device_receives_earlier_chat_photos_marked_as_read(world, ann, ben):
-    lot = await listed(ann)
-    async with visit(ben):
+    lot = await publish_offer(ann)
+    async with online_session(ben):
         await send_photo(ben, ann, lot)
-    async with visit(ann):
+    async with online_session(ann):
         pass
     phone = await second_device(world, ann)
-    async with visit(ann):
+    async with online_session(ann):
         pass
-    async with visit(phone) as node:
+    async with online_session(phone) as node:
         assert await has_photo(phone)
         assert [stored.unread for stored in node.messenger.about(lot)] == [False]
-        assert notices(phone) == []
+        assert notification_texts(phone) == []
         assert node.names.of(ben.key.public) == "Ben"
 
 
-@story
+@simulated_test
 async def test_photos_for_an_offline_recipient_do_not_block_other_photos_and_arrive_later(
     world, ann, ben, monkeypatch
 ):
     monkeypatch.setattr(_photo_outbox, "_UNDER_WAY_MAX", 2)
     cem = world.add("Cem")
-    anns_lot, cems_lot = await listed(ann), await listed(cem)
-    async with visit(ben):
+    anns_lot, cems_lot = await publish_offer(ann), await publish_offer(cem)
+    async with online_session(ben):
         for number in (0, 1):
             await send_photo(ben, cem, cems_lot, number)
-    async with visit(ben, after_h=1):
+    async with online_session(ben, after_h=1):
         await send_photo(ben, ann, anns_lot, 2)
-    async with visit(ann):
+    async with online_session(ann):
         assert await has_photo(ann, 2)
-    async with visit(ben), visit(cem):
+    async with online_session(ben), online_session(cem):
         await trio.sleep(60)
         assert [await has_photo(cem, number) for number in (0, 1)] == [True, True]
 
 
-@story
+@simulated_test
 async def test_a_deleted_photo_is_erased_and_a_late_copy_does_not_restore_it(world, ann, ben):
-    lot = await listed(ann)
-    async with visit(ben):
+    lot = await publish_offer(ann)
+    async with online_session(ben):
         message = await send_photo(ben, ann, lot)
     room = world.hub.node.mailbox_server.room
     sealed = room.sealed(*held_photos(world.hub))
-    async with visit(ann) as node:
+    async with online_session(ann) as node:
         assert len(files(world, ann)) == 1
         await node.trading.retention.delete(node.messenger.about(message.about), [])
         await node.messenger.receive(sealed)
-    assert (files(world, ann), states(ann, lot)) == ([], [])
+    assert (files(world, ann), message_states(ann, lot)) == ([], [])
 
 
-@story
+@simulated_test
 async def test_a_blocked_persons_photo_is_refused(world, ann, ben):
-    lot = await listed(ann)
-    async with visit(ben):
+    lot = await publish_offer(ann)
+    async with online_session(ben):
         await send_photo(ben, ann, lot)
     block = Block("author", ben.key.public.hex(), 0)
     world.on_start(lambda started: started is ann and ann.node.blocked_authors.blocked.add(block))
-    async with visit(ann):
-        assert (files(world, ann), states(ann, lot)) == ([], [])
-    async with visit(ben):
+    async with online_session(ann):
+        assert (files(world, ann), message_states(ann, lot)) == ([], [])
+    async with online_session(ben):
         assert deliveries(ben, lot) == ["refused"]
     assert held_photos(world.hub) == []
 
 
-@story
+@simulated_test
 async def test_a_stranger_who_sends_too_many_photos_evicts_only_their_own_photos(
     world, ann, ben, monkeypatch
 ):
     monkeypatch.setattr(_chat_photos, "STRANGERS_PHOTOS_MAX", 4)
-    trade, lot, cem, dan = await accepted(ann, ben), await listed(ann), *map(world.add, "CD")
+    trade, lot, cem, dan = (
+        await accepted_trade(ann, ben),
+        await publish_offer(ann),
+        *map(world.add, "CD"),
+    )
     for sender, about, numbers in ((ben, trade, [0]), (cem, lot, [1]), (dan, lot, range(2, 10))):
-        async with visit(sender):
+        async with online_session(sender):
             for number in numbers:
                 await send_photo(sender, ann, about, number)
-        async with visit(ann):
+        async with online_session(ann):
             pass
     assert [number for number in range(10) if await has_photo(ann, number)] == [0, 1, 7, 8, 9]
     assert len(files(world, ann)) == 5
 
 
-@story
+@simulated_test
 async def test_a_mailbox_at_its_photo_limit_still_accepts_a_photo_for_an_open_trade(
     world, ann, ben, monkeypatch
 ):
     monkeypatch.setattr(_quota, "PHOTOS_HELD_MAX", 4)
-    trade, lot, cem = await accepted(ann, ben), await listed(ann), world.add("Cem")
-    async with visit(ben):
-        write(ben, ann, trade, "At six?")
-    async with visit(cem):
+    trade, lot, cem = await accepted_trade(ann, ben), await publish_offer(ann), world.add("Cem")
+    async with online_session(ben):
+        send_message(ben, ann, trade, "At six?")
+    async with online_session(cem):
         for number in range(1, 13):
             await send_photo(cem, ann, lot, number)
     assert len(held_photos(world.hub)) == 4
-    async with visit(ben):
+    async with online_session(ben):
         await send_photo(ben, ann, trade)
-        write(ben, ann, trade, "Or seven?")
+        send_message(ben, ann, trade, "Or seven?")
     assert len(held_photos(world.hub)) == 4
-    async with visit(ann):
+    async with online_session(ann):
         assert await has_photo(ann)
-        assert states(ann, trade).count("in") == 3
+        assert message_states(ann, trade).count("in") == 3

@@ -25,7 +25,7 @@ async def pair() -> AsyncIterator[Pair]:
 
 async def _sees_deposit(trader: Trader, trade: str, state: str, *, confirmed: bool) -> list[str]:
     """Wait for a state of the deposit, and return the steps that `trader` can take."""
-    shown = await trader.sees(
+    shown = await trader.wait_for_trade(
         trade,
         lambda shown: (
             [(deposit["state"], deposit["confirmed"]) for deposit in shown["deposits"]]
@@ -186,12 +186,12 @@ async def test_a_loan_at_a_negotiated_price_requires_the_borrower_to_confirm_the
     anna, ben, __ = pair
     lot = await pair.listed(500, lent_s=86_400, deposit_minor=2000)
     await ben.offers.make(300, lot=lot.hex())
-    await anna.offers.accept((await anna.sees_offer("pending", 300))["id"])
-    offer = await ben.sees_offer("accepted", 300)
+    await anna.offers.accept((await anna.wait_for_price_offer("pending", 300))["id"])
+    offer = await ben.wait_for_price_offer("accepted", 300)
     with pytest.raises(ChangedError, match="deposit"):
         await ben.offers.accept(offer["id"])
     trade = (await ben.offers.accept(offer["id"], offer["deposit_minor"]))["trade"] or ""
-    assert (await anna.sees_state(trade, "CONFIRMED"))["legs"][0]["deposit_minor"] == 2000
+    assert (await anna.wait_for_state(trade, "CONFIRMED"))["legs"][0]["deposit_minor"] == 2000
 
 
 async def test_a_loan_request_that_omits_the_deposit_needs_manual_acceptance_and_has_no_deposit(
@@ -204,7 +204,7 @@ async def test_a_loan_request_that_omits_the_deposit_needs_manual_acceptance_and
         await ben.node.trading.trade_service.propose(lot, 1)
     ).id.hex()  # the payload of an older node
     await anna.household.vouch(ben.household)
-    await anna.sees_state(
+    await anna.wait_for_state(
         await ben.propose(lot, amount=1, seen=[{"deposit_minor": 2000}]), "CONFIRMED"
     )
     assert await _sees_deposit(anna, trade, "not_agreed", confirmed=False) == []

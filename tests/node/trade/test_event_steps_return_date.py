@@ -4,8 +4,15 @@ import json
 from unittest.mock import patch
 
 import pytest
-from tests.node.strangers import listed, notices, story, visit
-from tests.node.trade.devices import CHAIR, in_turns, linked_device, shown, step, trades_api
+from tests.node.strangers import notification_texts, online_session, publish_offer, simulated_test
+from tests.node.trade.devices import (
+    CHAIR,
+    linked_device,
+    sync_in_turns,
+    take_step,
+    trade_json,
+    trades_api,
+)
 from tests.node.trade.two_traders import two_traders
 
 from passby.node.api.trades import ProposeBody
@@ -27,7 +34,7 @@ async def _requested(pair, days):
     lot = await pair.listed(500, lent_s=WEEK_S)
     return_ms = pair.street.clock() + days * DAY_MS
     trade = await pair.ben.propose(lot, return_by_ms=return_ms)
-    seen = await pair.anna.sees(trade, lambda shown: shown["return_date"])
+    seen = await pair.anna.wait_for_trade(trade, lambda shown: shown["return_date"])
     assert seen["return_date"] == {"agreed_ms": None, "suggested_ms": return_ms, "by_you": False}
     assert "The fee for the whole loan is €5." in seen["view"]["notes"][0]
     assert seen["legs"][0]["handover_until_ms"] <= return_ms
@@ -36,7 +43,7 @@ async def _requested(pair, days):
 
 async def _due_dates(pair, trade):
     for trader in (pair.anna, pair.ben):
-        await trader.sees_state(trade, "CONFIRMED")
+        await trader.wait_for_state(trade, "CONFIRMED")
     await pair.hand_over(trade)
     return {trader.trades.trade(trade)["legs"][0]["back_by_ms"] for trader in pair[:2]}
 
@@ -45,7 +52,7 @@ async def _due_dates(pair, trade):
 async def test_an_accepted_return_date_replaces_the_listed_loan_period(pair, days):
     trade, return_ms = await _requested(pair, days)
     await pair.anna.step(trade, "accept", return_by_ms=return_ms)
-    await pair.ben.sees(trade, lambda shown: shown["return_date"]["agreed_ms"])
+    await pair.ben.wait_for_trade(trade, lambda shown: shown["return_date"]["agreed_ms"])
     assert await _due_dates(pair, trade) == {return_ms}
     folded = pair.anna.household.trade(bytes.fromhex(trade))
     assert pair.anna.node.trading.agreements.extended_until_ms(folded) == return_ms
@@ -87,30 +94,30 @@ async def test_a_loan_request_with_an_impossible_return_date_is_not_sent(pair):
     assert pair.ben.open_trades() == []
 
 
-@story
+@simulated_test
 async def test_a_lender_can_accept_the_return_date_from_a_second_device(world, ann, ben):
     phone = await linked_device(world, ann)
-    lot = await listed(ann, **CHAIR, lent_s=WEEK_S)
-    async with visit(ben):
+    lot = await publish_offer(ann, **CHAIR, lent_s=WEEK_S)
+    async with online_session(ben):
         return_ms = ben.node.clock() + 10 * DAY_MS
         body = ProposeBody(lot.hex(), return_by_ms=return_ms)
         trade = bytes.fromhex((await trades_api(ben).propose(body))["id"])
-    await in_turns(ann, rounds=1)
-    async with visit(phone):
-        assert "Suggested return date" in " ".join(notices(phone))
+    await sync_in_turns(ann, rounds=1)
+    async with online_session(phone):
+        assert "Suggested return date" in " ".join(notification_texts(phone))
         with pytest.raises(LocalError, match="once that device is online"):
-            await step(phone, trade, "accept", return_by_ms=return_ms)
-        assert shown(phone, trade)["return_date"]["agreed_ms"] is None
+            await take_step(phone, trade, "accept", return_by_ms=return_ms)
+        assert trade_json(phone, trade)["return_date"]["agreed_ms"] is None
 
     async def run_forwarded(path, body):
-        await step(ann, trade, path.rpartition("/")[2], **json.loads(body))
+        await take_step(ann, trade, path.rpartition("/")[2], **json.loads(body))
         return 200, b"{}"
 
-    async with visit(ann) as node:
+    async with online_session(ann) as node:
         node.device_rpc.serve(run_forwarded)
-    await in_turns(ben, phone, rounds=1)
+    await sync_in_turns(ben, phone, rounds=1)
     for device in (ann, ben, phone):
-        assert shown(device, trade)["return_date"]["agreed_ms"] == return_ms
+        assert trade_json(device, trade)["return_date"]["agreed_ms"] == return_ms
 
 
 async def test_a_failed_acceptance_leaves_the_suggested_return_date_unagreed(pair):

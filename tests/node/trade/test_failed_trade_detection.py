@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 import trio
-from tests.ledger.authors import Author, named
-from tests.node.networks import MemoryMaker, eventually
+from tests.ledger.authors import Author, hash_of
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import BRAKE_FLUID, Household, Street, street
 
 from passby.ledger.ingest import SignatureCheck
@@ -30,7 +30,7 @@ DRILL = BRAKE_FLUID | {
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -73,7 +73,7 @@ async def ask(bo: Household, kim: Household, **changes: Any) -> tuple[bytes, byt
 async def ask_for(bo: Household, kim: Household, lot: bytes) -> bytes:
     await eventually(lambda: bo.has_lot(lot))
     trade = (await bo.participant.trading.trade_service.propose(lot, 1)).id
-    await kim.sees(trade, TradeState.PROPOSED)
+    await kim.wait_for_trade(trade, TradeState.PROPOSED)
     return trade
 
 
@@ -89,14 +89,14 @@ def status_messages(household: Household) -> list[str]:
 
 
 async def test_a_decline_notifies_the_buyer_once_and_not_the_seller(lane: Street) -> None:
-    kim, bo = await lane.settle("kim", "bo")
+    kim, bo = await lane.start_connected("kim", "bo")
     at_kims, at_bos = Listener(kim), Listener(bo)
     _, trade = await ask(bo, kim)
     await kim.participant.trading.trade_service.cancel(trade)
     said = "kim declined your request for “Drill”."
     assert await at_bos.next_event() == ("declined", said)
     assert status_messages(bo) == [said]
-    bo.look_at_the_clock()
+    bo.check_deadlines()
     # Once this later event arrives, the earlier trade has been processed.
     _, other = await ask(bo, kim, name="Saw")
     await kim.participant.trading.trade_service.cancel(other)
@@ -106,7 +106,7 @@ async def test_a_decline_notifies_the_buyer_once_and_not_the_seller(lane: Street
 
 
 async def test_an_unanswered_request_is_reported_as_failed(lane: Street) -> None:
-    kim, bo, cem = await lane.settle("kim", "bo", "cem")
+    kim, bo, cem = await lane.start_connected("kim", "bo", "cem")
     at_bos = Listener(bo)
     await ask(bo, kim)
     await kim.stop()
@@ -126,7 +126,7 @@ async def test_an_unanswered_request_is_reported_as_failed(lane: Street) -> None
 async def test_a_waiting_buyer_is_notified_if_the_item_is_withdrawn_or_sold(
     lane: Street,
 ) -> None:
-    kim, bo, cem = await lane.settle("kim", "bo", "cem")
+    kim, bo, cem = await lane.start_connected("kim", "bo", "cem")
     at_bos = Listener(bo)
     desk, _ = await ask(bo, kim, name="Desk")
     await close(kim.participant.chains, record_of(kim, desk))
@@ -141,7 +141,7 @@ async def test_a_waiting_buyer_is_notified_if_the_item_is_withdrawn_or_sold(
 async def test_a_buyer_is_told_an_item_is_unavailable_while_paused_but_not_after_an_edit(
     lane: Street,
 ) -> None:
-    kim, bo = await lane.settle("kim", "bo")
+    kim, bo = await lane.start_connected("kim", "bo")
     at_bos = Listener(bo)
     offers = kim.participant.own_offers
     changed, _ = await ask(bo, kim, name="Lamp")
@@ -152,7 +152,7 @@ async def test_a_buyer_is_told_an_item_is_unavailable_while_paused_but_not_after
     await offers.resume(paused)
     await eventually(lambda: status_messages(bo) == [])
     await kim.participant.trading.trade_service.accept(trade)
-    await bo.sees(trade, TradeState.CONFIRMED)
+    await bo.wait_for_trade(trade, TradeState.CONFIRMED)
     assert at_bos.pop_events() == []
     await close(kim.participant.chains, record_of(kim, cheaper))
     assert await at_bos.next_event() == ("gone", "“Lamp” is no longer available.")
@@ -160,7 +160,7 @@ async def test_a_buyer_is_told_an_item_is_unavailable_while_paused_but_not_after
 
 @pytest.mark.slow
 async def test_the_seller_is_notified_when_the_buyer_withdraws(lane: Street) -> None:
-    kim, bo = await lane.settle("kim", "bo")
+    kim, bo = await lane.start_connected("kim", "bo")
     at_kims, at_bos = Listener(kim), Listener(bo)
     lot, trade = await ask(bo, kim)
     await bo.participant.trading.trade_service.cancel(trade)
@@ -168,7 +168,7 @@ async def test_the_seller_is_notified_when_the_buyer_withdraws(lane: Street) -> 
     trade = await ask_for(bo, kim, lot)
     await kim.participant.trading.trade_service.accept(trade)
     for household in (kim, bo):
-        await household.sees(trade, TradeState.CONFIRMED)
+        await household.wait_for_trade(trade, TradeState.CONFIRMED)
     await bo.participant.trading.trade_service.cancel(trade)
     assert await at_kims.next_event() == ("called-off", "bo cancelled the pickup of “Drill”.")
     assert at_bos.pop_events() == []
@@ -179,7 +179,7 @@ async def test_the_other_party_is_notified_of_a_cancelled_or_unconfirmed_reserva
     lane: Street, monkeypatch
 ) -> None:
     monkeypatch.setattr("passby.node.sync._progress._DISCOVERY_S", 0)
-    kim, bo, cem = await lane.settle("kim", "bo", "cem")
+    kim, bo, cem = await lane.start_connected("kim", "bo", "cem")
     lot, trade = await ask(bo, kim)
     await bo.stop()
     await kim.participant.trading.trade_service.accept(trade)
@@ -206,7 +206,7 @@ async def test_the_other_party_is_notified_of_a_cancelled_or_unconfirmed_reserva
 async def test_repeated_requests_and_withdrawals_do_not_hide_other_failed_trades(
     lane: Street,
 ) -> None:
-    kim, bo = await lane.settle("kim", "bo")
+    kim, bo = await lane.start_connected("kim", "bo")
     lot, trade = await ask(bo, kim)
     await bo.participant.trading.trade_service.cancel(trade)
     said = "bo withdrew their request for “Drill”."
@@ -214,13 +214,13 @@ async def test_repeated_requests_and_withdrawals_do_not_hide_other_failed_trades
     fickle, now_ms = Author("fickle"), kim.clock()
     fickle.genesis()
     for _ in range(ENDINGS_KEPT_MAX + 10):
-        asked = fickle.say(
+        asked = fickle.append_entry(
             EntryType.PROPOSE,
             refs=(lot,),
-            facts=(named("terms"), now_ms + DAY_MS, 1, 0, now_ms + DAY_MS),
+            facts=(hash_of("terms"), now_ms + DAY_MS, 1, 0, now_ms + DAY_MS),
             at_ms=now_ms,
         )
-        fickle.say(EntryType.CANCEL, refs=(asked.entry.id,), facts=(1,), at_ms=now_ms)
+        fickle.append_entry(EntryType.CANCEL, refs=(asked.entry.id,), facts=(1,), at_ms=now_ms)
     await kim.participant.chains.admit(fickle.records, SignatureCheck.RUNS)
     endings = kim.participant.trading.failed_trades._ended
     await eventually(lambda: len(endings) == ENDINGS_KEPT_MAX)
@@ -232,15 +232,15 @@ async def test_repeated_requests_and_withdrawals_do_not_hide_other_failed_trades
 async def test_an_item_reserved_for_the_buyer_is_not_reported_to_them_as_unavailable(
     lane: Street,
 ) -> None:
-    kim, bo = await lane.settle("kim", "bo")
+    kim, bo = await lane.start_connected("kim", "bo")
     at_bos = Listener(bo)
     _, trade = await ask(bo, kim)
     async with bo.participant.chains.moving_stock:
         await kim.participant.trading.trade_service.accept(trade)
-        await bo.sees(trade, TradeState.RESERVED)
+        await bo.wait_for_trade(trade, TradeState.RESERVED)
         moved = bo.participant.trading.failed_trades._moved
         moved.set()
         # Wait for one more check after that.
         await eventually(lambda: bo.participant.trading.failed_trades._moved is not moved)
         assert at_bos.pop_events() == []
-    await bo.sees(trade, TradeState.CONFIRMED)
+    await bo.wait_for_trade(trade, TradeState.CONFIRMED)

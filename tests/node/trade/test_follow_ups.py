@@ -28,7 +28,7 @@ async def test_the_recipient_marks_a_gift_as_collected_without_a_code(pair: Pair
     trade = await pair.agreed(await pair.listed(0))
     for __ in range(2):
         await pair.ben.step(trade, "collected")
-    shown = await pair.anna.sees(trade, lambda shown: shown["state"] == "SETTLED")
+    shown = await pair.anna.wait_for_trade(trade, lambda shown: shown["state"] == "SETTLED")
     assert _after_agreement(shown) == {
         "Anna's device recorded the pickup after Ben marked it as collected",
         "Anna confirmed that no payment is due",
@@ -42,12 +42,12 @@ async def test_a_gift_settles_once_both_giver_and_recipient_mark_it_as_collected
 ) -> None:
     trade = await pair.agreed(await pair.listed(0))
     await pair.anna.step(trade, "collected")
-    assert (await pair.ben.sees(trade, lambda shown: shown["collected"]))["needs_reply"]
+    assert (await pair.ben.wait_for_trade(trade, lambda shown: shown["collected"]))["needs_reply"]
     collected = (await pair.ben.step(trade, "collected"))["collected"]
     assert collected is not None
     assert collected["words"] == "You’ve both marked this as collected."
-    await pair.ben.sees_state(trade, "SETTLED")
-    assert (await pair.anna.sees_state(trade, "SETTLED"))["collected"] is None
+    await pair.ben.wait_for_state(trade, "SETTLED")
+    assert (await pair.anna.wait_for_state(trade, "SETTLED"))["collected"] is None
 
 
 async def test_a_gift_marked_collected_only_by_the_giver_is_neither_a_handover_nor_a_no_show(
@@ -60,7 +60,7 @@ async def test_a_gift_marked_collected_only_by_the_giver_is_neither_a_handover_n
     street.clock.ahead_ms += 301_000
     anna.node.trading.trade_service.recheck_all()
     for trader in (anna, ben):
-        shown = await trader.sees(trade, lambda shown: shown["legs"][0]["released"])
+        shown = await trader.wait_for_trade(trade, lambda shown: shown["legs"][0]["released"])
         assert _after_agreement(shown) == {"Anna marked it as collected, without a pickup code"}
         assert (shown["marks"], shown["status_note"]) == ([], "Marked as collected")
     stock = anna.node.chains.reader.lot(lot)
@@ -91,7 +91,7 @@ async def test_a_collected_gift_is_not_offered_again_after_its_listing_changed(p
     await anna.node.own_offers.change(lot, {"name": "Stool"})
     street.clock.ahead_ms += 301_000
     anna.node.trading.trade_service.recheck_all()
-    await anna.sees(trade, lambda shown: shown["legs"][0]["released"])
+    await anna.wait_for_trade(trade, lambda shown: shown["legs"][0]["released"])
     stocks = map(anna.node.chains.reader.lot, {lot, anna.node.own_offers.newest(lot)})
     left = sum(stock.remaining for stock in stocks if stock and not stock.closed)
     assert left == 2

@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 import trio
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import BRAKE_FLUID, MINUTE_MS, Household, Street, street
 
 from passby.node.api.limits import API_LIST_MAX
@@ -26,7 +26,7 @@ FREE: dict[str, Any] = {"minor": 0, "per_amount": 1, "currency": "EUR"}
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -43,18 +43,18 @@ async def handed_over(
     lister: Household, taker: Household, proposed: dict[str, Any], amount: int | None = None
 ) -> None:
     trade = bytes.fromhex(proposed["id"])
-    await lister.sees(trade, TradeState.PROPOSED)
+    await lister.wait_for_trade(trade, TradeState.PROPOSED)
     await lister.participant.trading.trade_service.accept(trade)
     for household in (lister, taker):
-        await household.sees(trade, TradeState.CONFIRMED)
+        await household.wait_for_trade(trade, TradeState.CONFIRMED)
     await lister.participant.trading.trade_service.handover(trade, taker.code(trade), amount)
-    await taker.sees(trade, TradeState.IN_CUSTODY)
+    await taker.wait_for_trade(trade, TradeState.IN_CUSTODY)
     await trades_api(taker).step(proposed["id"], "receive", StepBody())
 
 
 @pytest.mark.slow
 async def test_a_wanted_listing_is_closed_once_the_goods_are_received(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
@@ -67,7 +67,7 @@ async def test_a_wanted_listing_is_closed_once_the_goods_are_received(lane: Stre
 
 @pytest.mark.slow
 async def test_a_wanted_listing_stays_open_until_the_full_amount_is_received(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
@@ -80,7 +80,7 @@ async def test_a_wanted_listing_stays_open_until_the_full_amount_is_received(lan
 async def test_a_match_is_capped_at_the_offers_per_person_limit(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     request = await ben.list(**WANTED)
     swap = [{"category": "other", "unit": "H87", "amount": 1}]
     shared, swapped = await ann.list(per_person=100), await ann.list(price=FREE, swap=swap)
@@ -97,7 +97,7 @@ async def test_a_match_is_capped_at_the_offers_per_person_limit(
 async def test_a_wanted_listing_stays_open_for_the_remainder_after_a_partial_handover(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
@@ -113,7 +113,7 @@ async def test_a_wanted_listing_stays_open_for_the_remainder_after_a_partial_han
 async def test_accepting_a_quote_for_a_different_product_does_not_fulfil_the_wanted_listing(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     request = await ben.list(**WANTED | {"name": "Ladder"})
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot) and has_request(ann, request))
@@ -131,7 +131,7 @@ async def test_accepting_a_quote_for_a_different_product_does_not_fulfil_the_wan
 async def test_a_purchase_is_linked_to_the_users_wanted_listing_among_a_thousand_by_others(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
@@ -149,7 +149,7 @@ async def test_a_purchase_is_linked_to_the_users_wanted_listing_among_a_thousand
 async def test_proposing_a_zero_amount_is_refused_even_if_a_wanted_listing_has_an_amount(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
@@ -160,7 +160,7 @@ async def test_proposing_a_zero_amount_is_refused_even_if_a_wanted_listing_has_a
 async def test_a_purchase_is_not_linked_to_a_wanted_listing_if_ambiguous_or_the_user_opts_out(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     request = await ben.list(**WANTED)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
@@ -183,7 +183,7 @@ async def test_a_purchase_is_not_linked_to_a_wanted_listing_if_ambiguous_or_the_
 async def test_a_wanted_listing_is_closed_even_if_the_node_stopped_right_after_the_receipt(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await ben.stop()
     ben.private = PrivateData(fulfilled_path=tmp_path / "fulfilled.json")
     await ben.start()
@@ -192,12 +192,12 @@ async def test_a_wanted_listing_is_closed_even_if_the_node_stopped_right_after_t
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot) and has_request(ben, request))
     trade = bytes.fromhex((await trades_api(ben).propose(ProposeBody(lot.hex())))["id"])
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade)
     for household in (ann, ben):
-        await household.sees(trade, TradeState.CONFIRMED)
+        await household.wait_for_trade(trade, TradeState.CONFIRMED)
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
 
     async def hang(_trade: bytes) -> None:
         await trio.sleep_forever()
@@ -210,7 +210,7 @@ async def test_a_wanted_listing_is_closed_even_if_the_node_stopped_right_after_t
 
 
 async def test_a_purchase_is_linked_to_its_wanted_listing_even_if_the_offer_is_unclassified(lane):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     saw = {"name": "Saw", "gtin": None, "unit": "H87", "amount": 1}
     request = await ben.list(**saw, side="request", category="tools/saw")
     lot = await ann.list(**saw, category="other")

@@ -24,7 +24,7 @@ async def _delivered(pair: Pair, minor: int = 4000, amount: int = 1) -> str:
 
 
 async def _sees_issue(trader: Trader, trade: str, state: str, number: int = 1) -> TradeJson:
-    return await trader.sees(
+    return await trader.wait_for_trade(
         trade,
         lambda shown: (
             (issue := shown["issue"]) and (issue["state"], issue["number"]) == (state, number)
@@ -50,7 +50,7 @@ async def test_an_accepted_discount_reduces_the_payment(pair: Pair) -> None:
     assert not (await _sees_issue(ben, trade, "agreed", 2))["can_report_issue"]
     assert ben.debts(trade) == anna.debts(trade) == [(3000, True, False)]
     await anna.step(trade, "paid")
-    assert (await ben.sees_state(trade, "SETTLED"))["legs"][0]["paid_minor"] == 3000
+    assert (await ben.wait_for_state(trade, "SETTLED"))["legs"][0]["paid_minor"] == 3000
     assert ben.debts(trade) == ben.open_trades() == []
 
 
@@ -59,7 +59,7 @@ async def test_a_discount_after_the_payment_becomes_a_refund(pair: Pair) -> None
     trade = await _delivered(pair)
     await ben.step(trade, "receive")
     await anna.step(trade, "paid")
-    await anna.sees_state(trade, "SETTLED")
+    await anna.wait_for_state(trade, "SETTLED")
     await ben.step(trade, "issue", problem="not_as_described", remedy="discount", amount_minor=900)
     await _sees_issue(anna, trade, "open")
     assert anna.open_trades() == [trade]
@@ -67,7 +67,7 @@ async def test_a_discount_after_the_payment_becomes_a_refund(pair: Pair) -> None
     await _sees_issue(ben, trade, "agreed")
     assert ben.debts(trade) == anna.debts(trade) == [(900, True, True)]
     await anna.step(trade, "refund", amount_minor=900, text="Here you are")
-    issue = (await ben.sees(trade, lambda shown: not shown["debts"]))["issue"]
+    issue = (await ben.wait_for_trade(trade, lambda shown: not shown["debts"]))["issue"]
     assert issue is not None
     assert issue["words"].endswith(". €9 refunded.")
     assert anna.open_trades() == ben.open_trades() == []
@@ -79,13 +79,13 @@ async def test_a_short_delivery_is_recorded_in_the_ledger_and_priced_pro_rata(pa
     with pytest.raises(UsageError, match="how much"):
         await ben.step(trade, "issue", problem="less", remedy="discount", amount=6)
     await ben.step(trade, "issue", problem="less", remedy="discount", amount=4)
-    await anna.sees_state(trade, "DISPUTED")
+    await anna.wait_for_state(trade, "DISPUTED")
     await _sees_issue(anna, trade, "open")
     await anna.step(trade, "accept-issue")
     await _sees_issue(ben, trade, "agreed")
     assert ben.debts(trade) == [(200, True, False)]
     await anna.step(trade, "paid")
-    leg = (await ben.sees_state(trade, "SETTLED"))["legs"][0]
+    leg = (await ben.wait_for_state(trade, "SETTLED"))["legs"][0]
     assert (leg["handed_amount"], leg["received_amount"], leg["paid_minor"]) == (6, 4, 200)
 
 
@@ -104,7 +104,7 @@ async def test_the_seller_owes_a_refund_once_paid_goods_are_returned_by_agreemen
     assert anna.debts(trade) == ben.debts(trade) == [(4000, True, True)]
     await anna.step(trade, "refund", amount_minor=4000, text="Here you are")
     for trader in (anna, ben):
-        issue = (await trader.sees(trade, lambda shown: not shown["debts"]))["issue"]
+        issue = (await trader.wait_for_trade(trade, lambda shown: not shown["debts"]))["issue"]
         assert issue is not None
         assert issue["words"] == "€40 refunded."
 
@@ -122,7 +122,7 @@ async def test_a_declined_issue_can_be_disputed_and_closes_after_a_period_of_ina
     own_acceptance = IssueUpdate("accept", IssueReport(1, "damaged", "return", "EUR"))
     body = MessageText("Accepted", issue=own_acceptance)
     ben.node.messenger.send(anna.household.author, MessageKind.SAY, bytes.fromhex(trade), body)
-    await anna.sees(
+    await anna.wait_for_trade(
         trade, lambda shown: any(line.get("event") == "Return accepted." for line in shown["talk"])
     )
     await _sees_issue(anna, trade, "open")
@@ -187,7 +187,7 @@ async def test_a_payment_that_the_seller_had_not_confirmed_is_refunded_too(
     remedy = "discount" if discount_minor else "return"
     await ben.step(trade, "issue", problem="damaged", remedy=remedy, amount_minor=discount_minor)
     await _sees_issue(anna, trade, "open")
-    await anna.sees(trade, lambda shown: len(shown["talk"]) == 2)
+    await anna.wait_for_trade(trade, lambda shown: len(shown["talk"]) == 2)
     await anna.step(trade, "accept-issue")
     await _sees_issue(ben, trade, "agreed")
     if remedy == "return":
@@ -202,5 +202,5 @@ async def test_a_payment_that_the_seller_had_not_confirmed_is_refunded_too(
         assert anna.open_trades() == []
         return
     await anna.step(trade, "paid", amount_minor=4000)
-    await ben.sees(trade, lambda shown: shown["legs"][0]["paid"])
+    await ben.wait_for_trade(trade, lambda shown: shown["legs"][0]["paid"])
     assert ben.debts(trade) == anna.debts(trade) == [(discount_minor, True, True)]

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 import trio
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Street, street
 
 from passby.protocol.errors import RefusedError
@@ -16,7 +16,7 @@ from passby.protocol.trade import TradeState
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -24,7 +24,7 @@ async def lane() -> AsyncIterator[Street]:
 async def test_a_seller_auto_accepts_only_one_of_two_proposals_to_replace_a_lost_devices_trade(
     lane: Street,
 ) -> None:
-    ann, old = await lane.settle("ann", "old")
+    ann, old = await lane.start_connected("ann", "old")
     new = await lane.open("new", of=old)
     await new.join(ann, old)
     await eventually(lambda: ann.participant.chains.head_seq(new.author))
@@ -32,9 +32,9 @@ async def test_a_seller_auto_accepts_only_one_of_two_proposals_to_replace_a_lost
     lot = await ann.list()
     await eventually(lambda: old.has_lot(lot) and new.has_lot(lot))
     agreed = await old.participant.trading.trade_service.propose(lot, 100)
-    await ann.sees(agreed.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(agreed.id, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(agreed.id)
-    await ann.sees(agreed.id, TradeState.CONFIRMED)
+    await ann.wait_for_trade(agreed.id, TradeState.CONFIRMED)
     await old.stop()
     await new.revoke(old)
     await eventually(lambda: old.author in ann.participant.chains.sealed)
@@ -55,7 +55,7 @@ async def test_a_seller_auto_accepts_only_one_of_two_proposals_to_replace_a_lost
 async def test_a_missing_offer_does_not_block_the_takeover_of_other_trades(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     takeover = ann.participant.trading.device_takeover
     taken: list[str] = []
 

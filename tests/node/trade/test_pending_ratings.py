@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 import trio
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, street
 
 from passby.node.participant import PrivateData
@@ -20,8 +20,8 @@ Agreed = tuple[Household, Household, bytes]
 
 @pytest.fixture
 async def agreed(tmp_path: Path) -> AsyncIterator[Agreed]:
-    async with street(MemoryMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         await ben.stop()
         ben.private = PrivateData(ratings_path=tmp_path / "ratings.json")
         await ben.start()
@@ -34,16 +34,16 @@ async def agreed(tmp_path: Path) -> AsyncIterator[Agreed]:
 async def agree(ann: Household, ben: Household, lot: bytes, amount: int) -> bytes:
     await eventually(lambda: ben.has_lot(lot))
     trade = (await ben.participant.trading.trade_service.propose(lot, amount)).id
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade)
     for household in (ann, ben):
-        await household.sees(trade, TradeState.CONFIRMED)
+        await household.wait_for_trade(trade, TradeState.CONFIRMED)
     return trade
 
 
 async def hand_over(ann: Household, ben: Household, trade: bytes) -> None:
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
 
 
 def stars(one: Household, trade: bytes) -> list[int]:
@@ -64,7 +64,7 @@ async def test_the_latest_rating_is_published_once_the_payment_is_received(agree
         await ben.participant.trading.pending_ratings.give(trade, given, "good")
     await ben.participant.trading.trade_service.receive(trade, None)
     await ben.restart(ann)
-    await ann.sees(trade, TradeState.DELIVERED)
+    await ann.wait_for_trade(trade, TradeState.DELIVERED)
     await ann.participant.trading.trade_service.paid(trade, None)
     await eventually(lambda: stars(ann, trade) == [5])
 
@@ -76,19 +76,19 @@ async def test_a_pending_rating_is_dropped_when_the_trade_is_disputed(
     await hand_over(*agreed)
     await ben.participant.trading.pending_ratings.give(trade, 5, None)
     await ben.participant.trading.trade_service.receive(trade, 100)
-    await ben.sees(trade, TradeState.DISPUTED)
+    await ben.wait_for_trade(trade, TradeState.DISPUTED)
     await eventually(lambda: trade.hex() not in (tmp_path / "ratings.json").read_text())
 
 
 async def test_a_lenders_rating_waits_until_the_item_is_returned(autojump_clock: object) -> None:
-    async with street(MemoryMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         lot = await ann.list(lent_s=86_400, price={"minor": 0, "per_amount": 1, "currency": "EUR"})
         trade = await agree(ann, ben, lot, 473)
         await hand_over(ann, ben, trade)
         await ann.participant.trading.pending_ratings.give(trade, 5, None)
         await ben.participant.trading.trade_service.receive(trade, None)
-        settled = await ann.sees(trade, TradeState.SETTLED)
+        settled = await ann.wait_for_trade(trade, TradeState.SETTLED)
         await trio.sleep(5)
         assert not stars(ben, trade)
         assert ann.participant.trading.pending_ratings.shown(settled) == {"stars": 5, "text": None}

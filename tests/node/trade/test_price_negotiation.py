@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Iterable, Iterator
 
 import pytest
-from tests.node.delivery import HOUR_MS, ROOM
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.delivery import CARGO_SPACE, HOUR_MS
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.node.api.messages import MessagesApi
@@ -26,7 +26,7 @@ WISH = {"side": "request", "amount": 473}
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -67,17 +67,17 @@ async def propose_at_quote(ben: Household, message: Message, minor: int | None =
 
 
 async def test_a_proposal_at_the_quoted_price_is_accepted_automatically(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     message = await send_quote(ann, ben, 150)
     trade = await propose_at_quote(ben, message)
-    done = await ben.sees(trade, TradeState.CONFIRMED)
+    done = await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     terms = terms_in(ben.participant.chains, done)
     assert terms is not None
     assert [lot.total_minor for lot in terms.lots] == [150]
 
 
 async def test_quotes_and_bids_are_capped_at_the_per_person_limit(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot, wish = await ann.list(per_person=100), await ben.list(**WISH)
     await eventually(lambda: ben.has_lot(lot) and wish in ann.participant.market.requests)
     until_ms = ann.clock() + MINUTE_MS
@@ -94,7 +94,7 @@ async def test_quotes_and_bids_are_capped_at_the_per_person_limit(lane: Street) 
 async def test_a_bid_is_answered_with_a_quote_and_an_unsolicited_quote_is_refused(
     lane: Street,
 ) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot) and cem.has_lot(lot))
     with pytest.raises(UsageError, match="EUR"):
@@ -108,7 +108,7 @@ async def test_a_bid_is_answered_with_a_quote_and_an_unsolicited_quote_is_refuse
     ann.participant.trading.quotes.quote(own, own, 473, 130, until_ms, None, to=bid.author)
     await eventually(lambda: len(ben.participant.trading.quotes.standing()) == 1)
     trade = await propose_at_quote(ben, ben.participant.trading.quotes.standing()[0])
-    await ben.sees(trade, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     key = ann.participant.identity.key
     body = ben.participant.trading.quotes.standing()[0].body
     unasked = compose(key, cem.author, ann.clock(), bytes(16), MessageKind.QUOTE, lot, body)
@@ -119,21 +119,21 @@ async def test_a_bid_is_answered_with_a_quote_and_an_unsolicited_quote_is_refuse
 
 
 async def test_a_seller_cannot_accept_a_proposal_below_the_quoted_price(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     message = await send_quote(ann, ben, 150)
     trade = await propose_at_quote(ben, message, 149)
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     with pytest.raises(RefusedError, match="terms don't match"):
         await ann.participant.trading.trade_service.accept(trade)
 
 
 async def test_a_quote_is_valid_only_for_its_recipient(lane: Street) -> None:
-    ann, ben, eve = await lane.settle("ann", "ben", "eve")
+    ann, ben, eve = await lane.start_connected("ann", "ben", "eve")
     message = await send_quote(ann, ben, 150)
     assert isinstance(message.body, Quote)
     await eventually(lambda: eve.has_lot(message.body.lot))  # type: ignore[union-attr]  # narrowed above, not within the lambda
     trade = await propose_at_quote(eve, message)
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     with pytest.raises(RefusedError, match="terms don't match"):
         await ann.participant.trading.trade_service.accept(trade)
 
@@ -141,7 +141,7 @@ async def test_a_quote_is_valid_only_for_its_recipient(lane: Street) -> None:
 async def test_the_later_of_two_quotes_in_the_same_millisecond_wins(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     now_ms = ann.clock()
     monkeypatch.setattr(ann.participant.messenger, "_clock", lambda: now_ms)
     first = await send_quote(ann, ben, 150)
@@ -161,14 +161,14 @@ async def test_the_later_of_two_quotes_in_the_same_millisecond_wins(
 
 
 async def test_a_quote_is_good_for_one_trade(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     message = await send_quote(ann, ben, 150)
     first = await propose_at_quote(ben, message)
     assert ben.participant.trading.quotes.open() == [message]
-    await ben.sees(first, TradeState.CONFIRMED)
+    await ben.wait_for_trade(first, TradeState.CONFIRMED)
     assert ben.participant.trading.quotes.open() == []
     again = await propose_at_quote(ben, message)
-    await ann.sees(again, TradeState.PROPOSED)
+    await ann.wait_for_trade(again, TradeState.PROPOSED)
     with pytest.raises(RefusedError, match="terms don't match"):
         await ann.participant.trading.trade_service.accept(again)
     body = message.body
@@ -179,7 +179,7 @@ async def test_a_quote_is_good_for_one_trade(lane: Street) -> None:
 async def test_listing_many_quotes_queries_the_trades_only_once(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     message = await send_quote(ann, ben, 150)
     about, other = record(ann, message.about), record(ann, await ann.list())
     ann.participant.trading.quotes.quote(about, other, None, 140, ann.clock() + MINUTE_MS, None)
@@ -200,12 +200,12 @@ async def test_listing_many_quotes_queries_the_trades_only_once(
 
 
 async def test_an_expired_quote_is_not_binding(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     message = await send_quote(ann, ben, 150)
     lane.pass_time(2 * MINUTE_MS, ann, ben)
     assert ben.participant.trading.quotes.standing() == []
     trade = await propose_at_quote(ben, message)
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     with pytest.raises(RefusedError, match="terms don't match"):
         await ann.participant.trading.trade_service.accept(trade)
 
@@ -213,14 +213,14 @@ async def test_an_expired_quote_is_not_binding(lane: Street) -> None:
 async def test_a_more_expensive_offer_listed_after_the_proposal_does_not_change_its_price(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, 473)
     await ann.list(price={"minor": 900, "per_amount": 946, "currency": "EUR"})
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade.id)
-    done = await ben.sees(trade.id, TradeState.CONFIRMED)
+    done = await ben.wait_for_trade(trade.id, TradeState.CONFIRMED)
     terms = terms_in(ben.participant.chains, done)
     assert terms is not None
     assert [lot.total_minor for lot in terms.lots] == [200]
@@ -243,14 +243,14 @@ async def bid(ben: Household, ann: Household, lot: bytes, minor: int) -> None:
 async def test_a_trusted_buyers_bid_above_the_minimum_price_gets_an_automatic_quote(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await ann.vouch(ben)
     lot = await ann.list()
     ann.participant.trading.lowest_prices.keep(lot, 300, 946)
     await bid(ben, ann, lot, 320)
     await eventually(lambda: len(ben.participant.trading.quotes.standing()) == 1)
     trade = await propose_at_quote(ben, ben.participant.trading.quotes.standing()[0])
-    done = await ben.sees(trade, TradeState.CONFIRMED)
+    done = await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     terms = terms_in(ben.participant.chains, done)
     assert terms is not None
     assert [each.total_minor for each in terms.lots] == [320]
@@ -260,7 +260,7 @@ async def test_a_trusted_buyers_bid_above_the_minimum_price_gets_an_automatic_qu
 
 
 async def test_a_stranger_cannot_probe_the_minimum_price_by_bidding(lane: Street) -> None:
-    ann, ben, eve = await lane.settle("ann", "ben", "eve")
+    ann, ben, eve = await lane.start_connected("ann", "ben", "eve")
     await ann.vouch(ben)
     lot = await ann.list()
     ann.participant.trading.lowest_prices.keep(lot, 300, 946)
@@ -278,7 +278,7 @@ async def test_a_stranger_cannot_probe_the_minimum_price_by_bidding(lane: Street
 async def test_a_bid_from_a_friend_of_a_friend_gets_no_automatic_quote_revealing_the_minimum(
     lane: Street,
 ) -> None:
-    ann, ben, eve = await lane.settle("ann", "ben", "eve")
+    ann, ben, eve = await lane.start_connected("ann", "ben", "eve")
     await ann.vouch(ben)
     await ben.vouch(eve)
     await eventually(lambda: ann.participant.web_of_trust.has(eve.author))
@@ -294,7 +294,7 @@ async def test_a_bid_from_a_friend_of_a_friend_gets_no_automatic_quote_revealing
 async def test_a_minimum_price_must_be_for_an_own_offer_and_not_above_its_asking_price(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     with pytest.raises(UsageError, match="higher than the asking price"):
         ann.participant.trading.lowest_prices.keep(lot, 401, 946)
@@ -309,9 +309,9 @@ async def test_a_minimum_price_must_be_for_an_own_offer_and_not_above_its_asking
 
 
 async def test_quoted_goods_can_be_delivered_by_a_carrier(lane: Street) -> None:
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     message = await send_quote(ann, ben, 150, 2 * HOUR_MS)
-    room = await cyd.list(**ROOM)
+    room = await cyd.list(**CARGO_SPACE)
     body = message.body
     assert isinstance(body, Quote)
     await eventually(lambda: ben.has_lot(room) and ann.has_lot(room) and cyd.has_lot(body.lot))
@@ -322,14 +322,14 @@ async def test_quoted_goods_can_be_delivered_by_a_carrier(lane: Street) -> None:
         quoted_minor=150,
         handover_until_ms=lane.clock() + HOUR_MS,
     )
-    await cyd.sees(trade.id, TradeState.PROPOSED)
+    await cyd.wait_for_trade(trade.id, TradeState.PROPOSED)
     await cyd.participant.trading.trade_service.accept(trade.id)
-    done = await ben.sees(trade.id, TradeState.CONFIRMED)
+    done = await ben.wait_for_trade(trade.id, TradeState.CONFIRMED)
     assert [leg.lister for leg in done.legs] == [ann.author, cyd.author]
 
 
 async def test_a_quote_is_no_longer_open_once_its_listing_is_removed(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     message = await send_quote(ann, ben, 150)
     assert ben.participant.trading.quotes.open() == [message]
     assert isinstance(message.body, Quote)
@@ -338,7 +338,7 @@ async def test_a_quote_is_no_longer_open_once_its_listing_is_removed(lane: Stree
 
 
 async def test_an_ended_offer_has_no_open_quotes_or_bids_and_cannot_be_quoted(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list(until_ms=ann.clock() + 2 * MINUTE_MS)
     await eventually(lambda: ben.has_lot(lot))
     ben.participant.trading.quotes.bid(record(ben, lot), 473, 120, "EUR", None)
@@ -358,7 +358,7 @@ async def test_an_ended_offer_has_no_open_quotes_or_bids_and_cannot_be_quoted(la
 async def test_requests_made_before_an_edit_are_requoted_or_accepted_at_the_old_terms(
     lane: Street,
 ) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     await ann.vouch(ben, cem)
     old = await ann.list()
     await eventually(lambda: ben.has_lot(old) and cem.has_lot(old))
@@ -366,7 +366,7 @@ async def test_requests_made_before_an_edit_are_requoted_or_accepted_at_the_old_
         (await each.participant.trading.trade_service.propose(old, 473)).id for each in (ben, cem)
     ]
     for trade in asked:
-        await ann.sees(trade, TradeState.PROPOSED)
+        await ann.wait_for_trade(trade, TradeState.PROPOSED)
     dearer = {"minor": 800, "per_amount": 946, "currency": "EUR"}
     new = await ann.participant.own_offers.change(old, {"price": dearer})
     assert (ann.remaining(new), ann.participant.chains.reader.lot(old).remaining) == (946, 0)
@@ -376,9 +376,11 @@ async def test_requests_made_before_an_edit_are_requoted_or_accepted_at_the_old_
     (quote,) = ben.participant.trading.quotes.open()
     assert isinstance(quote.body, Quote)
     assert (quote.body.lot, quote.body.total_minor) == (new, 400)
-    await ben.sees(await propose_at_quote(ben, quote), TradeState.CONFIRMED)
+    await ben.wait_for_trade(await propose_at_quote(ben, quote), TradeState.CONFIRMED)
     await ann.participant.trading.trade_service.accept(asked[1])
-    terms = terms_in(cem.participant.chains, await cem.sees(asked[1], TradeState.CONFIRMED))
+    terms = terms_in(
+        cem.participant.chains, await cem.wait_for_trade(asked[1], TradeState.CONFIRMED)
+    )
     assert terms is not None
     assert [lot.total_minor for lot in terms.lots] == [200]
     assert cem.participant.trading.quotes.open() == []

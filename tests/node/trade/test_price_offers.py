@@ -23,10 +23,10 @@ async def _replacement(pair: Pair, request: str, price: str) -> str:
     """Check that both sides link `request` to a live trade at `price`, and return its id."""
     live = ""
     for trader, who in ((pair.ben, "Anna"), (pair.anna, "You")):
-        old = await trader.sees(request, lambda shown: shown["replaced_by"])
+        old = await trader.wait_for_trade(request, lambda shown: shown["replaced_by"])
         assert old["replaced_by"] is not None
         live = old["replaced_by"]["id"]
-        new = await trader.sees_state(live, "CONFIRMED")
+        new = await trader.wait_for_state(live, "CONFIRMED")
         assert new["replaces"] == request
         assert new["legs"][0]["handover_until_ms"] == old["legs"][0]["handover_until_ms"]
         for words in (new["price_note"], trader.trades.trade(request)["status_note"]):
@@ -45,13 +45,13 @@ async def test_a_counter_offer_becomes_the_signed_price(pair: Pair, monkeypatch)
     with pytest.raises(UsageError, match="less than"):
         await ben.offers.make(4500, lot=lot.hex(), amount=1)
     await ben.offers.make(3500, lot=lot.hex(), amount=1)
-    offer = await anna.sees_offer("pending", 3500)
+    offer = await anna.wait_for_price_offer("pending", 3500)
     with pytest.raises(UsageError, match="more than"):
         await anna.offers.counter(offer["id"], 3500)
     await anna.offers.counter(offer["id"], 4000)
     with pytest.raises(RefusedError, match="answered"):
         await anna.offers.accept(offer["id"])
-    counter = await ben.sees_offer("countered", 4000)
+    counter = await ben.wait_for_price_offer("countered", 4000)
     trade = (await ben.offers.accept(counter["id"]))["trade"]
     assert trade is not None
     pending = ben.trades.trade(trade)
@@ -63,7 +63,7 @@ async def test_a_counter_offer_becomes_the_signed_price(pair: Pair, monkeypatch)
     with pytest.raises(RefusedError, match="answered"):
         await ben.offers.accept(counter["id"])
     for trader in (anna, ben):
-        assert (await trader.sees_state(trade, "CONFIRMED"))["legs"][0]["total_minor"] == 4000
+        assert (await trader.wait_for_state(trade, "CONFIRMED"))["legs"][0]["total_minor"] == 4000
         assert trader.offers.offers()["offers"] == []
         assert (listing := trader.node.market.offers.get(lot))
         assert listing.price.minor == 4500
@@ -73,12 +73,12 @@ async def test_either_side_can_decline_and_the_buyer_can_offer_again(pair: Pair)
     anna, ben, __ = pair
     lot = await pair.listed(4500)
     await ben.offers.make(2000, lot=lot.hex())
-    await anna.offers.decline((await anna.sees_offer("pending", 2000))["id"])
-    assert not (await ben.sees_offer("declined", 2000))["your_turn"]
+    await anna.offers.decline((await anna.wait_for_price_offer("pending", 2000))["id"])
+    assert not (await ben.wait_for_price_offer("declined", 2000))["your_turn"]
     await ben.offers.make(3000, lot=lot.hex())
-    await anna.offers.counter((await anna.sees_offer("pending", 3000))["id"], 4200)
-    await ben.offers.decline((await ben.sees_offer("countered", 4200))["id"])
-    await anna.sees_offer("declined", 4200)
+    await anna.offers.counter((await anna.wait_for_price_offer("pending", 3000))["id"], 4200)
+    await ben.offers.decline((await ben.wait_for_price_offer("countered", 4200))["id"])
+    await anna.wait_for_price_offer("declined", 4200)
     assert ben.messages.quotes()["quotes"] == []
 
 
@@ -89,9 +89,9 @@ async def test_agreeing_on_a_new_price_replaces_the_pending_request_with_a_new_t
     anna, ben, __ = pair
     lot = await pair.listed(4500)
     request = await ben.propose(lot, handover_until_ms=ben.node.clock() + 86_400_000)
-    await anna.sees_state(request, "PROPOSED")
+    await anna.wait_for_state(request, "PROPOSED")
     await ben.offers.make(3500, trade=request)
-    offer = await anna.sees_offer("pending", 3500)
+    offer = await anna.wait_for_price_offer("pending", 3500)
     assert (offer["trade"], anna.trades.trade(request)["needs_reply"]) == (request, True)
     if answer == "accept":
         await anna.offers.accept(offer["id"])
@@ -99,7 +99,7 @@ async def test_agreeing_on_a_new_price_replaces_the_pending_request_with_a_new_t
         await anna.messages.quote(QuoteBody(lot.hex(), lot.hex(), 3500))
     else:
         await anna.offers.counter(offer["id"], 4000)
-        await ben.offers.accept((await ben.sees_offer("countered", 4000))["id"])
+        await ben.offers.accept((await ben.wait_for_price_offer("countered", 4000))["id"])
     await _replacement(pair, request, "40" if answer == "counter" else "35")
 
 
@@ -107,7 +107,7 @@ async def test_after_a_price_cut_the_request_links_to_its_replacement_trade(pair
     anna, ben, __ = pair
     lot = await pair.listed(4500)
     request = await ben.propose(lot)
-    await anna.sees_state(request, "PROPOSED")
+    await anna.wait_for_state(request, "PROPOSED")
     price = {"minor": 4000, "per_amount": 1, "currency": "EUR"}
     await anna.node.own_offers.change(lot, {"price": price})
     await anna.step(request, "accept")
@@ -119,7 +119,7 @@ async def test_a_seller_who_offered_a_lower_price_can_no_longer_accept_the_origi
 ) -> None:
     anna, ben, __ = pair
     request = await ben.propose(await pair.listed(4500))
-    await anna.sees_state(request, "PROPOSED")
+    await anna.wait_for_state(request, "PROPOSED")
     await ben.household.stop()
     await anna.offers.make(4000, trade=request)
     with pytest.raises(LocalError, match="new price"):
@@ -132,9 +132,9 @@ async def test_a_sellers_higher_price_replaces_a_request_only_once_the_buyer_acc
 ) -> None:
     anna, ben, __ = pair
     request = await ben.propose(await pair.listed(4500))
-    await anna.sees_state(request, "PROPOSED")
+    await anna.wait_for_state(request, "PROPOSED")
     await anna.offers.make(5000, trade=request)
-    counter = await ben.sees_offer("countered", 5000)
+    counter = await ben.wait_for_price_offer("countered", 5000)
     assert ben.open_trades() == [request]
     await ben.offers.accept(counter["id"])
     await _replacement(pair, request, "50")
@@ -154,10 +154,10 @@ async def test_a_price_offer_for_an_edited_listing_tells_the_buyer_which_other_t
     anna, ben, __ = pair
     lot = await pair.listed(4500, lent_s=7 * 86_400)
     request = await ben.propose(lot)
-    await anna.sees_state(request, "PROPOSED")
+    await anna.wait_for_state(request, "PROPOSED")
     await anna.node.own_offers.change(lot, {"lent_s": 2 * 86_400, "deposit_minor": 900})
     await anna.offers.make(4000, trade=request)
-    assert (await ben.sees_offer("accepted", 4000))["changes"] == [
+    assert (await ben.wait_for_price_offer("accepted", 4000))["changes"] == [
         "“Chair” requires a deposit of 9.00 EUR.",
         "“Chair” can now only be borrowed for 2 days.",
     ]
@@ -172,9 +172,9 @@ async def test_two_identical_requests_each_get_their_own_replacement_trade_at_a_
     requests = [await ben.propose(lot, amount=1) for __ in range(2)]
     replacements = set()
     for request in requests:
-        await anna.sees_state(request, "PROPOSED")
+        await anna.wait_for_state(request, "PROPOSED")
         await anna.offers.make(4000, trade=request)
-        replacement = (await ben.sees_state(request, "CANCELLED"))["replaced_by"]
+        replacement = (await ben.wait_for_state(request, "CANCELLED"))["replaced_by"]
         assert replacement is not None
         replacements.add(replacement["id"])
     totals = [ben.trades.trade(trade)["legs"][0]["total_minor"] for trade in replacements]

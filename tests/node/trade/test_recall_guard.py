@@ -15,8 +15,8 @@ from typing import Any, Final, NamedTuple
 
 import pytest
 from tests.node.trade.recalled_goods import RECALL, Goods, offer_goods, plain_offer
-from tests.node.web.browsers import Browser, listed, words
-from tests.node.web.conftest import both as both  # noqa: PLC0414 - a fixture
+from tests.node.web.browsers import Browser, page_text, publish_listing
+from tests.node.web.conftest import browser_pair as browser_pair  # noqa: PLC0414 - a fixture
 
 from passby.node.cli import run
 from passby.node.cli.offer_fast_path import offered_at_once
@@ -89,7 +89,10 @@ class Scene:
         assert RECALL in above
         question = app.post(action, **fields)
         return Attempt(
-            app.home, words(question), lambda: app.post(action, **_hidden(question.page)), binding
+            app.home,
+            page_text(question),
+            lambda: app.post(action, **_hidden(question.page)),
+            binding,
         )
 
     def automatic(self, user: LocalNode, go_ahead: str, binding: str = "propose") -> Attempt:
@@ -165,8 +168,10 @@ def _hidden(page: str) -> dict[str, str]:
 
 
 @pytest.fixture
-def scene(both: tuple[Browser, Browser], capsys: pytest.CaptureFixture[str]) -> Iterator[Scene]:
-    scene = Scene(both, capsys)
+def scene(
+    browser_pair: tuple[Browser, Browser], capsys: pytest.CaptureFixture[str]
+) -> Iterator[Scene]:
+    scene = Scene(browser_pair, capsys)
     yield scene
     for node in (scene.seller, scene.buyer):
         node.home.rules_path.unlink(missing_ok=True)
@@ -250,7 +255,7 @@ def _quote_in_messages(scene: Scene) -> Attempt:
 def _quote_for_a_wanted_listing(scene: Scene) -> Attempt:
     """Try to accept a quote for a wanted listing, using the button in the chat."""
     lot = scene.recalled_offer("quinces")
-    request = listed(scene.buyer_app, side="request", name="quinces")
+    request = publish_listing(scene.buyer_app, side="request", name="quinces")
     wait_for("the request", lambda: request in str(scene.seller.get("/v1/book", side="request")))
     scene.seller.post("/v1/quotes", {"about": request, "lot": lot, "total_minor": 400})
     quote = scene.received_quote()
@@ -281,7 +286,9 @@ def _pickup_page(scene: Scene) -> Attempt:
     action = html.unescape(re.findall(rf'action="({path}/request[^"]*)"', app.get(path).page)[0])
     question = app.post(action)
     assert html.escape(action) in question.page
-    return Attempt(app.home, words(question), lambda: app.post(action, **_hidden(question.page)))
+    return Attempt(
+        app.home, page_text(question), lambda: app.post(action, **_hidden(question.page))
+    )
 
 
 def _pickup_at_a_falling_price(scene: Scene) -> Attempt:
@@ -375,7 +382,9 @@ def _refill_from_a_neighbour(scene: Scene) -> Attempt:
     scene.recall()
     wait_for("its removal", lambda: action not in app.get("/refills").page)
     question = app.post(action, **_hidden(form))
-    return Attempt(app.home, words(question), lambda: app.post(action, **_hidden(question.page)))
+    return Attempt(
+        app.home, page_text(question), lambda: app.post(action, **_hidden(question.page))
+    )
 
 
 def _recalled_refills(scene: Scene, name: str, gtin: str) -> str:
@@ -398,7 +407,9 @@ def _refill_from_the_maker_page(scene: Scene) -> Attempt:
     form = app.get("/refills").page.partition(action)[2].partition("</form>")[0]
     assert "recall" in form.partition("<button")[0].casefold()
     question = app.post(action, **_hidden(form))
-    return Attempt(app.home, words(question), lambda: app.post(action, **_hidden(question.page)))
+    return Attempt(
+        app.home, page_text(question), lambda: app.post(action, **_hidden(question.page))
+    )
 
 
 def _inventory_rule(scene: Scene) -> Attempt:
@@ -503,7 +514,7 @@ def test_offering_an_item_named_like_a_recalled_item_asks_whether_it_is_the_same
     assert "Listed: " in scene.cli(seller, "offer jam 2 euro --not-recalled")
     assert "Listed: " in scene.cli(seller, "offer jam funnel 2 euro")
     page = app.post("/offer", what="jam", way="give")
-    assert question in words(page)
+    assert question in page_text(page)
     assert app.post("/offer", **_hidden(page.page), not_recalled="yes").status == 303
 
 

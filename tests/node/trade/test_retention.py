@@ -2,18 +2,31 @@
 
 import pytest
 import trio
-from tests.node.messages.test_messenger_prekeys import answered, asked, held_for
-from tests.node.strangers import listed, notices, received, requested, states, story, visit, write
+from tests.node.messages.test_messenger_prekeys import (
+    exchange_messages,
+    send_question,
+    stored_envelopes,
+)
+from tests.node.strangers import (
+    message_states,
+    notification_texts,
+    online_session,
+    publish_offer,
+    received_texts,
+    requested_trade,
+    send_message,
+    simulated_test,
+)
 from tests.node.trade.devices import (
     CHAIR,
     another_device,
     back_up,
-    booked,
-    handed_over,
-    in_turns,
+    booked_payments,
+    handed_over_trade,
     restore,
-    shown,
-    step,
+    sync_in_turns,
+    take_step,
+    trade_json,
     trades_api,
 )
 
@@ -44,219 +57,219 @@ def details(device, trade):
 
 
 async def agreed(ann, ben, **changes):
-    trade = await requested(ann, ben, **(CHAIR | changes))
-    async with visit(ann) as node, visit(ben):
+    trade = await requested_trade(ann, ben, **(CHAIR | changes))
+    async with online_session(ann) as node, online_session(ben):
         node.trading.contact_details.pay_to(Payment("Ann", "NL91ABNA0417164300"))
-        await step(ann, trade, "accept")
+        await take_step(ann, trade, "accept")
     return trade
 
 
 async def hand_over(ann, ben, trade, *, is_paid=True):
-    async with visit(ann), visit(ben):
-        await step(ann, trade, "handover", code=shown(ben, trade)["code"])
+    async with online_session(ann), online_session(ben):
+        await take_step(ann, trade, "handover", code=trade_json(ben, trade)["code"])
         await trio.sleep(5)
-        await step(ben, trade, "receive")
+        await take_step(ben, trade, "receive")
         if is_paid:
-            await step(ann, trade, "paid")
+            await take_step(ann, trade, "paid")
 
 
-@story
+@simulated_test
 async def test_address_and_bank_details_expire_on_each_device_30_days_after_the_trade(
     world, ann, ben
 ):
     phone = another_device(world, ben)
-    await in_turns(phone, rounds=1)
+    await sync_in_turns(phone, rounds=1)
     trade = await agreed(ann, ben)
     await hand_over(ann, ben, trade)
-    await in_turns(phone, ben)
-    async with visit(ben, after_h=29 * 24), visit(phone):
+    await sync_in_turns(phone, ben)
+    async with online_session(ben, after_h=29 * 24), online_session(phone):
         assert details(ben, trade) == details(phone, trade) == ["payment", "place"]
-    async with visit(ben, after_h=24), visit(phone), visit(ann):
+    async with online_session(ben, after_h=24), online_session(phone), online_session(ann):
         assert details(ben, trade) == details(phone, trade) == []
-        assert shown(ben, trade)["state"] == "SETTLED"
+        assert trade_json(ben, trade)["state"] == "SETTLED"
 
 
 @pytest.mark.parametrize("is_loan", [False, True])
-@story
+@simulated_test
 async def test_address_and_bank_details_are_retained_while_a_payment_or_loan_is_outstanding(
     world, ann, ben, is_loan
 ):
     trade = await agreed(ann, ben, **({"lent_s": 86_400} if is_loan else {}))
     await hand_over(ann, ben, trade, is_paid=is_loan)
     for _ in range(2):
-        async with visit(ben, after_h=31 * 24):
+        async with online_session(ben, after_h=31 * 24):
             assert details(ben, trade) == ["payment", "place"]
 
 
-@story
+@simulated_test
 async def test_a_restore_restarts_the_30_day_retention_of_address_and_bank_details(world, ann, ben):
     trade = await agreed(ann, ben)
     await hand_over(ann, ben, trade)
     restore(ben, back_up(ben))
-    async with visit(ben, after_h=40 * 24):
+    async with online_session(ben, after_h=40 * 24):
         assert details(ben, trade) == ["payment", "place"]
-    async with visit(ben, after_h=30 * 24):
+    async with online_session(ben, after_h=30 * 24):
         assert details(ben, trade) == []
 
 
-@story
+@simulated_test
 async def test_a_deleted_chat_ignores_redelivered_messages_but_reopens_for_a_new_one(
     world, ann, ben
 ):
-    lot = await answered(ann, ben)
-    (duplicate,) = held_for(world.hub, ben)
-    async with visit(ben):
-        assert notices(ben)
+    lot = await exchange_messages(ann, ben)
+    (duplicate,) = stored_envelopes(world.hub, ben)
+    async with online_session(ben):
+        assert notification_texts(ben)
         assert (await delete_chat(ben, ann))["pending"] == 0
-    async with visit(ben) as node:
+    async with online_session(ben) as node:
         assert (await node.messenger.receive(duplicate))[0] is Status.TAKEN
-        assert inbox(ben) == notices(ben) == states(ben, lot) == []
-    async with visit(ann):
-        write(ann, ben, lot, "Still interested?")
-    async with visit(ben):
+        assert inbox(ben) == notification_texts(ben) == message_states(ben, lot) == []
+    async with online_session(ann):
+        send_message(ann, ben, lot, "Still interested?")
+    async with online_session(ben):
         assert [thread["last"]["text"] for thread in inbox(ben)] == ["Still interested?"]
 
 
-@story
+@simulated_test
 async def test_a_pending_message_in_a_deleted_chat_is_delivered_before_it_is_erased(
     world, ann, ben
 ):
     cem = world.add("Cem")
-    lot = await answered(ann, ben)
-    async with visit(cem):
-        write(cem, ann, lot, "Is it open?")
-    async with visit(ann):
+    lot = await exchange_messages(ann, ben)
+    async with online_session(cem):
+        send_message(cem, ann, lot, "Is it open?")
+    async with online_session(ann):
         assert (await delete_chat(ann, ben))["pending"] == 1
         assert [thread["other_name"] for thread in inbox(ann)] == ["Cem"]
-    await in_turns(ben, ann, rounds=1)
-    assert received(ben, lot) == ["A year."]
-    assert (states(ann, lot), received(ann, lot)) == (["in"], ["Is it open?"])
+    await sync_in_turns(ben, ann, rounds=1)
+    assert received_texts(ben, lot) == ["A year."]
+    assert (message_states(ann, lot), received_texts(ann, lot)) == (["in"], ["Is it open?"])
 
 
-@story
+@simulated_test
 async def test_deleting_a_chat_keeps_address_and_bank_details_until_the_trade_ends(world, ann, ben):
     trade = await agreed(ann, ben)
-    async with visit(ben):
+    async with online_session(ben):
         await delete_chat(ben, ann)
-    async with visit(ben):
+    async with online_session(ben):
         assert details(ben, trade) == ["payment", "place"]
     await hand_over(ann, ben, trade)
     assert details(ben, trade) == []
 
 
-@story
+@simulated_test
 async def test_deleting_a_chat_leaves_recorded_payments_and_refunds_unchanged(world, ann, ben):
-    trade = await handed_over(ann, ben, is_paid=True)
-    async with visit(ann):
-        await step(ann, trade, "refund", amount_minor=500)
-    async with visit(ben):
-        before = booked(ben, trade)
+    trade = await handed_over_trade(ann, ben, is_paid=True)
+    async with online_session(ann):
+        await take_step(ann, trade, "refund", amount_minor=500)
+    async with online_session(ben):
+        before = booked_payments(ben, trade)
         await delete_chat(ben, ann)
-    await in_turns(ann, ben)
+    await sync_in_turns(ann, ben)
     assert [minor for _at_ms, minor in before] == [4000, -500]
-    assert booked(ben, trade) == before
-    assert inbox(ben) == states(ben, trade) == []
+    assert booked_payments(ben, trade) == before
+    assert inbox(ben) == message_states(ben, trade) == []
 
 
-@story
+@simulated_test
 async def test_a_quote_can_still_be_accepted_after_both_parties_delete_the_chat(world, ann, ben):
-    lot = (await listed(ann, **CHAIR)).hex()
-    async with visit(ben) as node:
+    lot = (await publish_offer(ann, **CHAIR)).hex()
+    async with online_session(ben) as node:
         await MessagesApi(node).bid(BidBody(lot, 2000))
-    async with visit(ann) as node, visit(ben):
+    async with online_session(ann) as node, online_session(ben):
         await delete_chat(ben, ann)
         quote = await MessagesApi(node).quote(QuoteBody(lot, lot, 3000, valid_within_s=7200))
         await delete_chat(ann, ben)
         await delete_chat(ben, ann)
-    async with visit(ben):
+    async with online_session(ben):
         trade = await trades_api(ben).propose(ProposeBody(quote=quote["id"]))
     world.running.remove(world.hub)  # Ann is online after the expiry, but does not sync
-    async with visit(ann, after_h=3):
+    async with online_session(ann, after_h=3):
         pass
     world.running.append(world.hub)
-    await in_turns(ann, ben)
-    assert shown(ben, bytes.fromhex(trade["id"]))["state"] == "CONFIRMED"
+    await sync_in_turns(ann, ben)
+    assert trade_json(ben, bytes.fromhex(trade["id"]))["state"] == "CONFIRMED"
 
 
-@story
+@simulated_test
 async def test_deleting_a_chat_hides_its_declined_bid_at_once_and_erases_it_later(world, ann, ben):
-    lot = await listed(ann, **CHAIR)
-    async with visit(ann) as seller, visit(ben) as buyer:
+    lot = await publish_offer(ann, **CHAIR)
+    async with online_session(ann) as seller, online_session(ben) as buyer:
         bid = await MessagesApi(buyer).bid(BidBody(lot.hex(), 2000))
         await MessagesApi(seller).refuse(bid["id"])
         await delete_chat(ann, ben)
         assert inbox(ann) == []
-    async with visit(ann, after_h=60 * 24):
-        assert states(ann, lot) == []
+    async with online_session(ann, after_h=60 * 24):
+        assert message_states(ann, lot) == []
 
 
-@story
+@simulated_test
 async def test_address_and_bank_details_expire_even_if_the_seller_never_confirms_payment(
     world, ann, ben
 ):
     trade = await agreed(ann, ben)
     await hand_over(ann, ben, trade, is_paid=False)
     for days, expected in ((75, ["payment", "place"]), (30, [])):
-        async with visit(ben, after_h=days * 24):
+        async with online_session(ben, after_h=days * 24):
             assert details(ben, trade) == expected
 
 
 @pytest.mark.parametrize("setup", [Setup.INTERMITTENT])
-@story
+@simulated_test
 async def test_deleting_a_chat_erases_sent_text_from_disk_even_if_the_mailbox_peer_is_offline(
     world, ann, ben, setup
 ):
     cem = world.add("Cem")
-    async with visit(cem):
-        await asked(ann, ben)
+    async with online_session(cem):
+        await send_question(ann, ben)
     assert b"How old is it?" in (ben._folder / "delivery.db").read_bytes()
-    async with visit(ann), visit(ben):
+    async with online_session(ann), online_session(ben):
         await delete_chat(ben, ann)
     assert b"How old is it?" not in (ben._folder / "delivery.db").read_bytes()
-    async with visit(cem), visit(ben):
-        assert held_for(cem, ann) == []
+    async with online_session(cem), online_session(ben):
+        assert stored_envelopes(cem, ann) == []
 
 
 @pytest.mark.parametrize("is_finished", [False, True])
-@story
+@simulated_test
 async def test_deleting_a_chat_deletes_the_notifications_of_its_trade(world, ann, ben, is_finished):
     trade = await agreed(ann, ben)
     if is_finished:
         await hand_over(ann, ben, trade)
-    async with visit(ben):
-        assert any("is reserved for you" in text for text in notices(ben))
+    async with online_session(ben):
+        assert any("is reserved for you" in text for text in notification_texts(ben))
         await delete_chat(ben, ann)
-    async with visit(ben):
-        assert notices(ben) == []
+    async with online_session(ben):
+        assert notification_texts(ben) == []
 
 
-@story
+@simulated_test
 async def test_deleting_a_chat_keeps_the_notification_of_an_unanswered_trade_request(
     world, ann, ben
 ):
-    await requested(ann, ben, **CHAIR)
-    async with visit(ann), visit(ben):
+    await requested_trade(ann, ben, **CHAIR)
+    async with online_session(ann), online_session(ben):
         await delete_chat(ann, ben)
         assert [notice.kind for notice in ann.notices.latest()] == ["ask"]
         assert len(inbox(ann)) == 1
 
 
-@story
+@simulated_test
 async def test_deleting_a_chat_clears_an_unread_request_for_a_listing_that_was_removed(
     world, ann, ben
 ):
-    lot = await listed(ann, **CHAIR)
-    async with visit(ben) as node:
+    lot = await publish_offer(ann, **CHAIR)
+    async with online_session(ben) as node:
         buyer = node.chains.author
-    async with visit(ann) as node:
+    async with online_session(ann) as node:
         node.blocked_authors.blocked.add(Block("device", buyer.hex(), 1))
         await LotsApi(node, LotsJson(node), 1000).close(lot.hex())
         await trio.sleep(5)
     async with ben.online() as node:  # Ben requests it before his node has synced
         trade = (await node.trading.trade_service.propose(lot, None)).id
         await trio.sleep(120)
-        assert shown(ben, trade)["view"]["status"] == "unavailable"
+        assert trade_json(ben, trade)["view"]["status"] == "unavailable"
         assert threads(ben).unread() == 1
         await delete_chat(ben, ann)
-        assert inbox(ben) == notices(ben) == []
+        assert inbox(ben) == notification_texts(ben) == []
         assert threads(ben).unread() == 0

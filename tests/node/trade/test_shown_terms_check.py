@@ -11,8 +11,8 @@ import msgspec
 import pytest
 import trio
 import trio.testing
-from tests.node.delivery import ROOM
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.delivery import CARGO_SPACE
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.geo.cells import cell_at, cell_text
@@ -115,7 +115,7 @@ def test_a_swap_is_refused_if_the_item_given_got_cheaper_or_the_number_of_items_
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -128,7 +128,7 @@ def total(who: Household, trade: bytes) -> int:
 async def test_a_scheduled_price_never_costs_more_than_was_shown(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     now_ms = ann.clock()
     for first, last, is_dearer in ((900, 100, False), (100, 900, True)):
         knots = [[now_ms, first], [now_ms + 100 * MINUTE_MS, last]]
@@ -151,11 +151,11 @@ async def test_a_scheduled_price_never_costs_more_than_was_shown(
 async def test_a_repeated_accept_succeeds_only_if_it_sends_the_terms_that_were_agreed(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = (await ben.participant.trading.trade_service.propose(lot, None)).id
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     node = ann.participant
     trades = TradesApi(node, MessagesApi(node), WitnessesApi(node))
     asked = msgspec.convert(seen_in_trade(trades.trade(trade.hex())), list[DisplayedTerms])
@@ -173,10 +173,10 @@ async def test_a_repeated_accept_succeeds_only_if_it_sends_the_terms_that_were_a
 async def test_the_shown_price_of_a_bundle_with_delivery_is_checked_per_item_or_as_a_total(
     lane: Street,
 ) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     goods = await ann.list()
     more = await ann.list(name="Funnel", unit="MLT", amount=500)
-    room = await cem.list(**ROOM)
+    room = await cem.list(**CARGO_SPACE)
     await eventually(lambda: all(map(ben.has_lot, (goods, more, room))))
     shown = [
         DisplayedTerms(total_minor=400),
@@ -229,23 +229,23 @@ async def test_a_waitlisted_request_is_not_auto_accepted_if_the_offers_terms_hav
     lane: Street, value: str
 ) -> None:
     """Raising only the stock leaves the terms as they were, so that request is accepted."""
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     await ann.vouch(ben, cem)
     price = {"minor": 1200, "per_amount": 1, "currency": "EUR"}
     lot = await ann.list(name="Tea", unit="H87", amount=2, price=price, cell=PLACES[0])
     await eventually(lambda: ben.has_lot(lot) and cem.has_lot(lot))
     first = await cem.participant.trading.trade_service.propose(lot, 1)
-    await ann.sees(first.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(first.id, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(first.id)
-    await cem.sees(first.id, TradeState.CONFIRMED)
+    await cem.wait_for_trade(first.id, TradeState.CONFIRMED)
     asked = await ben.participant.trading.trade_service.propose(lot, 2, backup=True)
-    waits = await ann.sees(asked.id, TradeState.PROPOSED)
+    waits = await ann.wait_for_trade(asked.id, TradeState.PROPOSED)
     ann.participant.trading.waiting_list.add(waits)
     await ann.participant.own_offers.change(lot, CHANGES[value])
     await cem.participant.trading.trade_service.cancel(first.id)
-    await ann.sees(first.id, TradeState.CANCELLED)
+    await ann.wait_for_trade(first.id, TradeState.CANCELLED)
     if value == "amount":  # same offer, which now has enough stock
-        await ben.sees(asked.id, TradeState.CONFIRMED)
+        await ben.wait_for_trade(asked.id, TradeState.CONFIRMED)
     else:
         await trio.testing.wait_all_tasks_blocked(0.05)
         assert ann.participant.trading.trade_service.trade(asked.id).state is TradeState.PROPOSED
@@ -320,7 +320,7 @@ class EditRace:
                 (shown,) = msgspec.convert(changed.now, list[DisplayedTerms])
             except RefusedError:  # the old version is closed and the new one has not synced yet
                 await trio.sleep(0.01)
-        await ann.sees(trade.id, TradeState.PROPOSED)
+        await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
         now_minor = await self.change(lot)
         try:
             await ann.participant.trading.trade_service.accept(trade.id)
@@ -362,7 +362,7 @@ class EditRace:
 async def test_a_buyer_never_owes_more_than_was_shown_despite_random_edits(
     lane: Street, seed: int
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await ann.vouch(ben)
     haste = EditRace(ann, ben, seed)
     for number in range(15):

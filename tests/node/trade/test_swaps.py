@@ -6,8 +6,8 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
-from tests.node.delivery import ROOM
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.delivery import CARGO_SPACE
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.node.api.trade_json import shown_trade
@@ -45,7 +45,7 @@ PRICED = {"minor": 300, "per_amount": 1, "currency": "EUR"}
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -57,18 +57,18 @@ def stock(who: Household, lot: bytes) -> tuple[int, int]:
 
 async def all_see(trade: bytes, state: TradeState, *households: Household) -> None:
     for household in households:
-        assert not (await household.sees(trade, state)).faults
+        assert not (await household.wait_for_trade(trade, state)).faults
 
 
 @pytest.mark.slow
 async def test_seats_and_cargo_space_in_one_trade_are_handed_over_with_one_pickup_code(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     seats, boot = await ann.list(**SEATS), await ann.list(**BOOT)
     await eventually(lambda: ben.has_lot(seats) and ben.has_lot(boot))
     trade = (await ben.participant.trading.trade_service.propose(seats, 2, more=[(boot, 100)])).id
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     await ann.vouch(ben)
     await eventually(lambda: ann.participant.web_of_trust.has(ben.author))
     await ann.participant.trading.trade_service.accept(trade)
@@ -77,12 +77,12 @@ async def test_seats_and_cargo_space_in_one_trade_are_handed_over_with_one_picku
         await ann.participant.trading.trade_service.handover(trade, ben.code(trade), 1)
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
     assert all(leg.handover for leg in ann.participant.trading.trade_service.trade(trade).legs)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
     await eventually(
         lambda: all(leg.handover for leg in ben.participant.trading.trade_service.trade(trade).legs)
     )
     await ben.participant.trading.trade_service.receive(trade, None)
-    await ann.sees(trade, TradeState.DELIVERED)
+    await ann.wait_for_trade(trade, TradeState.DELIVERED)
     await ann.participant.trading.trade_service.paid(trade, None)
     await all_see(trade, TradeState.SETTLED, ann, ben)
     assert (stock(ann, seats), stock(ann, boot)) == ((1, 0), (200, 0))
@@ -92,7 +92,7 @@ async def test_seats_and_cargo_space_in_one_trade_are_handed_over_with_one_picku
 async def test_an_item_can_still_be_picked_up_after_another_item_of_the_trade_is_returned(
     lane: Street,
 ) -> None:
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     here, there = await ann.list(amount=100), await cyd.list(amount=200)
     everybody = (ann, ben, cyd)
     await eventually(lambda: all(who.has_lot(lot) for who in everybody for lot in (here, there)))
@@ -100,23 +100,23 @@ async def test_an_item_can_still_be_picked_up_after_another_item_of_the_trade_is
         await ben.participant.trading.trade_service.propose(here, None, more=[(there, None)])
     ).id
     for lister in (ann, cyd):
-        await lister.sees(trade, TradeState.PROPOSED)
+        await lister.wait_for_trade(trade, TradeState.PROPOSED)
         await lister.participant.trading.trade_service.accept(trade)
     await all_see(trade, TradeState.CONFIRMED, *everybody)
     desk = ann.participant.trading.trade_service
     await desk.handover(trade, ben.code(trade), None)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
     back = desk.return_code(desk.trade(trade), also_kept=True)
     assert back is not None
     await ben.participant.trading.trade_service.give_back(trade, back)
     await all_see(trade, TradeState.RETURNED, *everybody)
     await cyd.participant.trading.trade_service.handover(trade, ben.code(trade), None)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
 
 
 @pytest.mark.slow
 async def test_items_from_two_lenders_can_be_returned_in_either_order(lane: Street) -> None:
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     here, there = await ann.list(lent_s=3600), await cyd.list(lent_s=3600)
     everybody = (ann, ben, cyd)
     await eventually(lambda: all(who.has_lot(lot) for who in everybody for lot in (here, there)))
@@ -132,7 +132,7 @@ async def test_items_from_two_lenders_can_be_returned_in_either_order(lane: Stre
         await eventually(is_done)
 
     for lister in (ann, cyd):
-        await lister.sees(trade, TradeState.PROPOSED)
+        await lister.wait_for_trade(trade, TradeState.PROPOSED)
         await lister.participant.trading.trade_service.accept(trade)
     await all_see(trade, TradeState.CONFIRMED, *everybody)
     for lister in (ann, cyd):
@@ -147,16 +147,16 @@ async def test_items_from_two_lenders_can_be_returned_in_either_order(lane: Stre
 
 
 async def test_all_stock_is_released_when_one_of_several_sellers_declines(lane: Street) -> None:
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     here, there = await ann.list(amount=100), await cyd.list(amount=200)
     await eventually(lambda: ben.has_lot(here) and ben.has_lot(there))
     await eventually(lambda: ann.has_lot(there) and cyd.has_lot(here))
     trade = (
         await ben.participant.trading.trade_service.propose(here, None, more=[(there, 150)])
     ).id
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade)
-    await cyd.sees(trade, TradeState.PROPOSED)
+    await cyd.wait_for_trade(trade, TradeState.PROPOSED)
     await cyd.participant.trading.trade_service.cancel(trade)
     await all_see(trade, TradeState.DECLINED, ann, ben, cyd)
     await eventually(lambda: stock(ann, here) == (100, 0))
@@ -167,7 +167,7 @@ async def test_all_stock_is_released_when_one_of_several_sellers_declines(lane: 
 async def test_a_buyer_has_a_pickup_code_for_each_of_two_sellers_and_can_collect_in_any_order(
     lane: Street, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     here, there = await ann.list(amount=100), await cyd.list(amount=200)
     everybody = (ann, ben, cyd)
     await eventually(lambda: all(who.has_lot(lot) for who in everybody for lot in (here, there)))
@@ -175,7 +175,7 @@ async def test_a_buyer_has_a_pickup_code_for_each_of_two_sellers_and_can_collect
         await ben.participant.trading.trade_service.propose(here, None, more=[(there, None)])
     ).id
     for lister in (ann, cyd):
-        await lister.sees(trade, TradeState.PROPOSED)
+        await lister.wait_for_trade(trade, TradeState.PROPOSED)
         await lister.participant.trading.trade_service.accept(trade)
     await all_see(trade, TradeState.CONFIRMED, *everybody)
     shown = shown_trade(ben.participant, ben.participant.trading.trade_service.trade(trade))
@@ -190,10 +190,10 @@ async def test_a_buyer_has_a_pickup_code_for_each_of_two_sellers_and_can_collect
 
 @pytest.mark.slow
 async def test_several_items_can_share_one_carrier(lane: Street) -> None:
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     await ann.vouch(ben)
     one, two = await ann.list(amount=100), await ann.list(amount=50)
-    room = await cyd.list(**ROOM)
+    room = await cyd.list(**CARGO_SPACE)
     await eventually(lambda: all(map(ben.has_lot, (one, two, room))))
     await eventually(lambda: ann.has_lot(room) and cyd.has_lot(one) and cyd.has_lot(two))
     trade = await ben.participant.trading.trade_service.propose(
@@ -205,13 +205,13 @@ async def test_several_items_can_share_one_carrier(lane: Street) -> None:
     )
     assert [(leg.amount, leg.to) for leg in trade.legs] == [(100, 3), (50, 3), (150, 0)]
     for lister in (ann, cyd):
-        await lister.sees(trade.id, TradeState.PROPOSED)
+        await lister.wait_for_trade(trade.id, TradeState.PROPOSED)
         await lister.participant.trading.trade_service.accept(trade.id)
     await all_see(trade.id, TradeState.CONFIRMED, ann, ben, cyd)
     await ann.participant.trading.trade_service.handover(trade.id, cyd.code(trade.id), None)
     await eventually(lambda: sum(c.holder == 3 for c in custody_of(cyd.trade(trade.id))) == 2)  # type: ignore[arg-type]  # the trade exists
     await cyd.participant.trading.trade_service.handover(trade.id, ben.code(trade.id), None)
-    last = await ben.sees(trade.id, TradeState.IN_CUSTODY)
+    last = await ben.wait_for_trade(trade.id, TradeState.IN_CUSTODY)
     await eventually(
         lambda: ben.participant.trading.trade_service.trade(trade.id).legs[2].handover is not None
     )
@@ -225,13 +225,13 @@ async def test_several_items_can_share_one_carrier(lane: Street) -> None:
 
 async def swapping(lane: Street, **price: Any) -> tuple[Household, Household, bytes, bytes, bytes]:
     """Set up a swap of Ann's jam for Ben's eggs, up to the point where both are committed."""
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     priced = {"price": PRICED} | price
     jam = await ann.list(**JAM | priced, swap=FOR_EGGS)
     eggs = await ben.list(**EGGS | priced)
     await eventually(lambda: ben.has_lot(jam) and ann.has_lot(eggs))
     trade = (await ben.participant.trading.trade_service.propose(jam, 1, given=[(eggs, 6)])).id
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     assert stock(ben, eggs) == (12, 0), "nothing is set aside before the other has answered"
     await ann.participant.trading.trade_service.accept(trade)
     await all_see(trade, TradeState.CONFIRMED, ann, ben)
@@ -249,7 +249,7 @@ async def test_a_swap_for_the_goods_that_the_seller_wants_settles_as_one_trade_w
             trade, ben.code(trade), None
         )  # not before the eggs
     await ben.participant.trading.trade_service.handover(trade, ann.code(trade), None)
-    await ann.sees(trade, TradeState.IN_CUSTODY)
+    await ann.wait_for_trade(trade, TradeState.IN_CUSTODY)
     assert [
         held.holder for held in custody_of(ann.participant.trading.trade_service.trade(trade))
     ] == [1, 1]
@@ -276,13 +276,13 @@ async def test_a_swap_for_the_goods_that_the_seller_wants_settles_as_one_trade_w
 
 
 async def test_two_swap_offers_that_each_want_the_others_goods_can_be_traded(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     jam = await ann.list(**JAM, price=FREE, swap=FOR_EGGS)
     for_jam = [{"category": "food/jam", "unit": "H87", "amount": 1}]
     eggs = await ben.list(**EGGS, price=FREE, swap=for_jam)
     await eventually(lambda: ben.has_lot(jam) and ann.has_lot(eggs))
     trade = (await ben.participant.trading.trade_service.propose(jam, 1, given=[(eggs, 6)])).id
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade)
     await all_see(trade, TradeState.CONFIRMED, ann, ben)
 
@@ -293,7 +293,7 @@ async def test_a_half_completed_swap_is_disputed_and_shows_one_party_holding_bot
 ) -> None:
     ann, ben, jam, _, trade = await swapping(lane)
     await ben.participant.trading.trade_service.handover(trade, ann.code(trade), None)
-    await ann.sees(trade, TradeState.IN_CUSTODY)
+    await ann.wait_for_trade(trade, TradeState.IN_CUSTODY)
     lane.pass_time((HANDOVER_WITHIN_S + DISPUTE_WITHIN_S) * 1000 + HOUR_MS, ann, ben)
     await all_see(trade, TradeState.DISPUTED, ben)
     assert [
@@ -310,7 +310,7 @@ async def test_the_pickup_code_for_one_swapped_item_is_not_a_return_code_for_the
     ann, ben, _, _, trade = await swapping(lane)
     learnt = ann.code(trade)
     await ben.participant.trading.trade_service.handover(trade, learnt, None)
-    await ann.sees(trade, TradeState.IN_CUSTODY)
+    await ann.wait_for_trade(trade, TradeState.IN_CUSTODY)
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
     await eventually(
         lambda: ben.participant.trading.trade_service.trade(trade).legs[0].handover is not None
@@ -322,12 +322,12 @@ async def test_the_pickup_code_for_one_swapped_item_is_not_a_return_code_for_the
 async def test_a_swap_on_other_terms_than_the_offer_asks_for_is_charged_at_the_listed_price(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     jam = await ann.list(**JAM, price=PRICED, swap=FOR_EGGS)
     eggs = await ben.list(**EGGS, price=FREE)
     await eventually(lambda: ben.has_lot(jam) and ann.has_lot(eggs))
     trade = await ben.participant.trading.trade_service.propose(jam, 1, given=[(eggs, 3)])
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade.id)
     await all_see(trade.id, TradeState.CONFIRMED, ann, ben)
     assert owed_minor(ann.participant.chains, trade, trade.legs[0]) == 300
@@ -337,7 +337,7 @@ async def test_a_swap_on_other_terms_than_the_offer_asks_for_is_charged_at_the_l
 async def test_an_offer_that_is_swap_only_cannot_be_taken_without_giving_an_item(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await ann.vouch(ben)
     jam = await ann.list(**JAM, price=FREE, swap=FOR_EGGS)
     eggs = await ben.list(**EGGS, price=FREE)
@@ -348,12 +348,12 @@ async def test_an_offer_that_is_swap_only_cannot_be_taken_without_giving_an_item
     with monkeypatch.context() as lax:  # as a custom client would
         lax.setattr("passby.node.trade.trade_service.is_swapped_only", lambda _price, _swap: False)
         taken = await propose(jam, 1)
-    await ann.sees(taken.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(taken.id, TradeState.PROPOSED)
     with pytest.raises(RefusedError, match="offers nothing in exchange"):
         await ann.participant.trading.trade_service.accept(taken.id)
     await ann.participant.trading.trade_service.cancel(taken.id)
     swapped = await propose(jam, 1, given=[(eggs, 6)])
-    await ann.sees(swapped.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(swapped.id, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(swapped.id)
     await all_see(swapped.id, TradeState.CONFIRMED, ann, ben)
     # If the seller chooses to give it away, the buyer is told so.
@@ -366,7 +366,7 @@ async def test_an_offer_that_is_swap_only_cannot_be_taken_without_giving_an_item
 
 
 async def test_invalid_combinations_of_listings_are_refused(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lots = [await ann.list(amount=10) for _ in range(7)]
     mine = [await ben.list(amount=10) for _ in range(2)]
     await eventually(lambda: all(map(ben.has_lot, lots)))

@@ -3,8 +3,14 @@
 from datetime import UTC
 
 import pytest
-from tests.node.strangers import findings, listed, notices, story, visit
-from tests.node.trade.devices import CHAIR, in_turns, shown, step
+from tests.node.strangers import (
+    audit_findings,
+    notification_texts,
+    online_session,
+    publish_offer,
+    simulated_test,
+)
+from tests.node.trade.devices import CHAIR, sync_in_turns, take_step, trade_json
 
 from passby.node.market.listing import close
 from passby.node.trade._model import bundle
@@ -16,46 +22,46 @@ JAM = CHAIR | {"name": "Jam", "amount": 5, "price": CHAIR["price"] | {"minor": 3
 
 
 async def request_both(ann, ben):
-    chair, jam = await listed(ann, **CHAIR), await listed(ann, **JAM)
-    async with visit(ben) as node:
+    chair, jam = await publish_offer(ann, **CHAIR), await publish_offer(ann, **JAM)
+    async with online_session(ben) as node:
         return (await node.trading.trade_service.propose(chair, 1, more=[(jam, 2)])).id, jam
 
 
-@story
+@simulated_test
 async def test_a_multi_item_purchase_uses_one_private_request_and_one_pickup_code(world, ann, ben):
     trade, jam = await request_both(ann, ben)
-    async with visit(ann) as node:
-        assert notices(ann) == [f"Ben requested {TITLE}."]
+    async with online_session(ann) as node:
+        assert notification_texts(ann) == [f"Ben requested {TITLE}."]
         assert node.chains.private_trades.is_private(node.chains.reader.record(trade).entry)
         await node.own_offers.change(jam, {"text": "Plum"})
-        await step(ann, trade, "accept")
-    async with visit(ben):
-        assert f"Ann accepted your request. {TITLE} is reserved for you." in notices(ben)
-        code = shown(ben, trade)["code"]
-    async with visit(ann):
-        await step(ann, trade, "handover", code=code)
-        assert sum(debt["minor"] for debt in shown(ann, trade)["debts"]) == 4600
-        await step(ann, trade, "paid")
-    async with visit(ben):
-        await step(ben, trade, "receive")
-    async with visit(ann) as node:
-        assert shown(ann, trade)["view"]["status"] == "completed"
-        assert not findings(node)
+        await take_step(ann, trade, "accept")
+    async with online_session(ben):
+        assert f"Ann accepted your request. {TITLE} is reserved for you." in notification_texts(ben)
+        code = trade_json(ben, trade)["code"]
+    async with online_session(ann):
+        await take_step(ann, trade, "handover", code=code)
+        assert sum(debt["minor"] for debt in trade_json(ann, trade)["debts"]) == 4600
+        await take_step(ann, trade, "paid")
+    async with online_session(ben):
+        await take_step(ben, trade, "receive")
+    async with online_session(ann) as node:
+        assert trade_json(ann, trade)["view"]["status"] == "completed"
+        assert not audit_findings(node)
 
 
-@story
+@simulated_test
 async def test_closing_one_listing_of_a_bundle_ends_the_request_and_names_the_unavailable_item(
     world, ann, ben
 ):
     trade, jam = await request_both(ann, ben)
-    async with visit(ann) as node:
+    async with online_session(ann) as node:
         await close(node.chains, node.chains.reader.record(jam))
-    await in_turns(ann, rounds=1)
-    async with visit(ben):
-        view = shown(ben, trade)["view"]
+    await sync_in_turns(ann, rounds=1)
+    async with online_session(ben):
+        view = trade_json(ben, trade)["view"]
         assert view["stage"] == "ended"
         assert view["explanation"].endswith("“Jam” is no longer available.")
-        assert notices(ben) == [
+        assert notification_texts(ben) == [
             f"“Jam” is no longer available. It’s part of your request for {TITLE}."
         ]
 
@@ -68,21 +74,21 @@ def test_a_bundle_title_shortens_long_names_but_omits_no_item_or_quantity():
     assert len(title) < 200
 
 
-@story
+@simulated_test
 async def test_each_seller_in_a_bundle_sees_their_own_items_and_limits_strangers_to_one_item(
     world, ann, ben
 ):
     cem = world.add("Cem")
-    chair, jam = await listed(ann, **CHAIR), await listed(ann, **JAM)
-    lamp = await listed(cem, **CHAIR | {"name": "Lamp"})
-    async with visit(ben) as node:
+    chair, jam = await publish_offer(ann, **CHAIR), await publish_offer(ann, **JAM)
+    lamp = await publish_offer(cem, **CHAIR | {"name": "Lamp"})
+    async with online_session(ben) as node:
         trade = (await node.trading.trade_service.propose(chair, 1, more=[(jam, 2), (lamp, 1)])).id
-    async with visit(ann) as node:
-        assert notices(ann) == [f"Ben requested {TITLE}."]
-        view = trade_view(shown(ann, trade), node.clock(), UTC)
+    async with online_session(ann) as node:
+        assert notification_texts(ann) == [f"Ben requested {TITLE}."]
+        view = trade_view(trade_json(ann, trade), node.clock(), UTC)
         assert (view.name, view.terms) == ("Chair + 2 × Jam", "2 items · €46 in total")
         with pytest.raises(RefusedError, match="one reservation at a time"):
-            await step(ann, trade, "accept")
-    async with visit(cem) as node:
-        assert trade_view(shown(cem, trade), node.clock(), UTC).name == "Lamp"
-        await step(cem, trade, "accept")
+            await take_step(ann, trade, "accept")
+    async with online_session(cem) as node:
+        assert trade_view(trade_json(cem, trade), node.clock(), UTC).name == "Lamp"
+        await take_step(cem, trade, "accept")

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from tests.node.delivery import Delivery
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.ledger.audit import audit
@@ -44,21 +44,21 @@ EGGS: dict[str, Any] = {
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
 async def agreed(lister: Household, taker: Household, lot: bytes) -> bytes:
     await eventually(lambda: taker.has_lot(lot))
     trade = (await taker.participant.trading.trade_service.propose(lot, None)).id
-    await lister.sees(trade, TradeState.PROPOSED)
+    await lister.wait_for_trade(trade, TradeState.PROPOSED)
     await lister.participant.trading.trade_service.accept(trade)
     for household in (lister, taker):
-        await household.sees(trade, TradeState.CONFIRMED)
+        await household.wait_for_trade(trade, TradeState.CONFIRMED)
     return trade
 
 
-async def handed(lister: Household, taker: Household, **what: Any) -> bytes:
+async def handed_over_trade(lister: Household, taker: Household, **what: Any) -> bytes:
     trade = await agreed(lister, taker, await lister.list(**what))
     await lister.participant.trading.trade_service.handover(trade, taker.code(trade), None)
     await eventually(
@@ -67,21 +67,21 @@ async def handed(lister: Household, taker: Household, **what: Any) -> bytes:
     return trade
 
 
-async def lent(lister: Household, taker: Household) -> bytes:
-    trade = await handed(lister, taker, **LADDER)
+async def lent_trade(lister: Household, taker: Household) -> bytes:
+    trade = await handed_over_trade(lister, taker, **LADDER)
     await taker.participant.trading.trade_service.receive(trade, None)
     for household in (lister, taker):
-        await household.sees(trade, TradeState.SETTLED)
+        await household.wait_for_trade(trade, TradeState.SETTLED)
     return trade
 
 
-async def bring_back(lister: Household, taker: Household, trade: bytes) -> None:
+async def return_loan(lister: Household, taker: Household, trade: bytes) -> None:
     desk = lister.participant.trading.trade_service
     code = desk.return_code(desk.trade(trade))
     assert code is not None
     await taker.participant.trading.trade_service.give_back(trade, code)
     for household in (lister, taker):
-        await household.sees(trade, TradeState.RETURNED)
+        await household.wait_for_trade(trade, TradeState.RETURNED)
 
 
 def incidents(household: Household, trade: bytes) -> list[dict[str, Any]]:
@@ -110,8 +110,8 @@ def audit_notes(household: Household) -> list[str]:
 async def test_an_overdue_loan_is_shown_to_both_and_resolved_by_the_return(
     lane: Street, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
-    trade = await lent(ann, ben)
+    ann, ben = await lane.start_connected("ann", "ben")
+    trade = await lent_trade(ann, ben)
     assert incidents(ann, trade) == incidents(ben, trade) == []
     lane.pass_time(5 * DAY_MS, ann, ben)
     mark = trade.hex()[:8]
@@ -143,7 +143,7 @@ async def test_an_overdue_loan_is_shown_to_both_and_resolved_by_the_return(
     )
     await eventually(lambda: incident_counts(ann, ben) == {"late": (1, 0)})
     assert audit_notes(ann) == ["trade incident, no rule broken: the loan is 72 h overdue"]
-    await bring_back(ann, ben, trade)
+    await return_loan(ann, ben, trade)
     (late,) = incidents(ann, trade)
     assert (late["put_right"], late["command"]) == (True, None)
     assert late["words"] == "ben returned “Ladder” 3 days late"
@@ -155,7 +155,7 @@ async def test_an_overdue_loan_is_shown_to_both_and_resolved_by_the_return(
 async def test_a_loan_for_fixed_dates_is_due_on_its_end_date_even_if_picked_up_early(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     friday_ms = ann.clock() + 3 * DAY_MS
     monday_ms = friday_ms + 4 * DAY_MS
     days = {"from_ms": friday_ms, "until_ms": monday_ms}
@@ -178,7 +178,7 @@ async def test_a_loan_for_fixed_dates_is_due_on_its_end_date_even_if_picked_up_e
 
 @pytest.mark.slow
 async def test_a_loan_until_sunday_is_still_due_on_sunday_after_an_edit(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     typed_ms = ann.clock() - HOUR_MS  # the page was open for an hour
     sunday_ms = typed_ms + 5 * DAY_MS
     days = {"from_ms": typed_ms, "until_ms": sunday_ms}
@@ -200,8 +200,8 @@ async def test_a_loan_until_sunday_is_still_due_on_sunday_after_an_edit(lane: St
 
 @pytest.mark.slow
 async def test_an_agreed_loan_extension_removes_the_overdue_incident(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
-    trade = await lent(ann, ben)
+    ann, ben = await lane.start_connected("ann", "ben")
+    trade = await lent_trade(ann, ben)
     lane.pass_time(3 * DAY_MS, ann, ben)
     await eventually(lambda: incident_counts(ann, ben) == {"late": (1, 0)})
     until_ms = ann.clock() + 4 * DAY_MS
@@ -218,7 +218,7 @@ async def test_an_agreed_loan_extension_removes_the_overdue_incident(lane: Stree
     leg = shown_trade(ben.participant, found)["legs"][0]
     assert leg["back_by_ms"] == until_ms
     lane.pass_time(DAY_MS, ann, ben)
-    await bring_back(ann, ben, trade)
+    await return_loan(ann, ben, trade)
     assert incidents(ann, trade) == incidents(ben, trade) == []
 
 
@@ -226,7 +226,7 @@ async def test_an_agreed_loan_extension_removes_the_overdue_incident(lane: Stree
 async def test_a_no_show_releases_the_stock_and_the_pickup_can_be_rearranged(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     until_ms = ann.clock() + 30 * DAY_MS
     lot = await ann.list(**EGGS, until_ms=until_ms)
     trade = await agreed(ann, ben, lot)
@@ -246,7 +246,7 @@ async def test_a_no_show_releases_the_stock_and_the_pickup_can_be_rearranged(
     assert audit_notes(ben) == ["trade incident, no rule broken: no-show at the handover"]
     again = await agreed(ann, ben, lot)
     await ann.participant.trading.trade_service.handover(again, ben.code(again), None)
-    await ben.sees(again, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(again, TradeState.IN_CUSTODY)
     await ben.participant.trading.trade_service.receive(again, None)
     await eventually(lambda: incident_counts(ann, ben) == {"nobody_came": (1, 1)})
     assert incidents(ann, trade)[0]["put_right"]
@@ -254,7 +254,7 @@ async def test_a_no_show_releases_the_stock_and_the_pickup_can_be_rearranged(
 
 @pytest.mark.slow
 async def test_the_seller_is_told_how_to_relist_an_uncollected_item(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list(**EGGS, until_ms=ann.clock() + 2 * DAY_MS)
     trade = await agreed(ann, ben, lot)
     lane.pass_time(16 * DAY_MS, ann, ben)
@@ -282,11 +282,11 @@ async def test_the_seller_is_told_how_to_relist_an_uncollected_item(lane: Street
 async def test_a_gift_received_short_records_both_quantities_and_settles_without_payment(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
-    trade = await handed(ann, ben, **EGGS)
+    ann, ben = await lane.start_connected("ann", "ben")
+    trade = await handed_over_trade(ann, ben, **EGGS)
     await ben.participant.trading.trade_service.receive(trade, 10)
     for household in (ann, ben):
-        await household.sees(trade, TradeState.SETTLED)
+        await household.wait_for_trade(trade, TradeState.SETTLED)
         (mark,) = incidents(household, trade)
         assert (mark["kind"], mark["said"], mark["came"]) == ("less_came", 12, 10)
         assert mark["put_right"]
@@ -301,16 +301,16 @@ async def test_a_carrier_who_delivers_for_free_can_accept_a_reported_short_deliv
     delivery = await Delivery.confirmed(lane, unit="H87", amount=2, price=FREE)
     ann, ben, cyd = delivery.all
     await ann.participant.trading.trade_service.handover(delivery.id, cyd.code(delivery.id), None)
-    await delivery.all_see(TradeState.IN_CUSTODY)
+    await delivery.wait_for_state(TradeState.IN_CUSTODY)
     await cyd.participant.trading.trade_service.handover(delivery.id, ben.code(delivery.id), None)
     await eventually(lambda: delivery.trade().legs[1].handover is not None)
     await ben.participant.trading.trade_service.receive(delivery.id, 400)
-    await delivery.all_see(TradeState.DISPUTED)
+    await delivery.wait_for_state(TradeState.DISPUTED)
     (mark,) = incidents(ann, delivery.id)
     assert mark["words"] == "cyd handed over 473 ml, but ben received 400 ml"
     assert incidents(cyd, delivery.id)[0]["command"] == f"passby accept {delivery.id.hex()[:8]}"
     await cyd.participant.trading.trade_service.accept(delivery.id)
-    await delivery.all_see(TradeState.DELIVERED)
+    await delivery.wait_for_state(TradeState.DELIVERED)
     assert incidents(ben, delivery.id)[0]["put_right"]
 
 
@@ -318,10 +318,10 @@ async def test_a_carrier_who_delivers_for_free_can_accept_a_reported_short_deliv
 async def test_a_gift_reported_as_not_received_is_disputed_until_the_giver_accepts_the_report(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
-    trade = await handed(ann, ben, **EGGS)
+    ann, ben = await lane.start_connected("ann", "ben")
+    trade = await handed_over_trade(ann, ben, **EGGS)
     await ben.participant.trading.trade_service.receive(trade, 0)
-    await ann.sees(trade, TradeState.DISPUTED)
+    await ann.wait_for_trade(trade, TradeState.DISPUTED)
     node = ann.participant
     accept = f"passby accept {trade.hex()[:8]}"
     (turn,) = shown_trade(node, node.trading.trade_service.trade(trade))["your_turn"]
@@ -330,7 +330,7 @@ async def test_a_gift_reported_as_not_received_is_disputed_until_the_giver_accep
     assert not incidents(ben, trade)[0]["put_right"]
     await node.trading.trade_service.accept(trade)
     for household in (ann, ben):
-        await household.sees(trade, TradeState.SETTLED)
+        await household.wait_for_trade(trade, TradeState.SETTLED)
     assert incidents(ben, trade)[0]["put_right"]
 
 
@@ -338,14 +338,14 @@ async def test_a_gift_reported_as_not_received_is_disputed_until_the_giver_accep
 async def test_a_seller_who_was_already_paid_settles_a_short_delivery_by_accepting_the_report(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
-    trade = await handed(ann, ben)
+    ann, ben = await lane.start_connected("ann", "ben")
+    trade = await handed_over_trade(ann, ben)
     await ann.participant.trading.trade_service.paid(trade, None)
     await ben.participant.trading.trade_service.receive(trade, 900)
-    await ann.sees(trade, TradeState.DISPUTED)
+    await ann.wait_for_trade(trade, TradeState.DISPUTED)
     await ann.participant.trading.trade_service.accept(trade)
     for household in (ann, ben):
-        await household.sees(trade, TradeState.SETTLED)
+        await household.wait_for_trade(trade, TradeState.SETTLED)
     node = ben.participant
     assert (
         shown_trade(node, node.trading.trade_service.trade(trade))["legs"][0]["paid_minor"] == 400
@@ -354,16 +354,16 @@ async def test_a_seller_who_was_already_paid_settles_a_short_delivery_by_accepti
 
 @pytest.mark.slow
 async def test_a_seller_agrees_to_a_short_delivery_by_confirming_the_payment(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
-    trade = await handed(ann, ben)
+    ann, ben = await lane.start_connected("ann", "ben")
+    trade = await handed_over_trade(ann, ben)
     await ben.participant.trading.trade_service.receive(trade, 900)
-    await ann.sees(trade, TradeState.DISPUTED)
+    await ann.wait_for_trade(trade, TradeState.DISPUTED)
     assert incidents(ann, trade)[0]["command"] == f"passby receive {trade.hex()[:8]} --money"
     with pytest.raises(RefusedError, match="Payment is still due for what was delivered"):
         await ann.participant.trading.trade_service.accept(trade)
     await ann.participant.trading.trade_service.paid(trade, 380)
     for household in (ann, ben):
-        await household.sees(trade, TradeState.SETTLED)
+        await household.wait_for_trade(trade, TradeState.SETTLED)
         assert incidents(household, trade)[0]["put_right"]
 
 
@@ -371,10 +371,10 @@ async def test_a_seller_agrees_to_a_short_delivery_by_confirming_the_payment(lan
 async def test_a_loan_returned_before_its_receipt_was_confirmed_can_be_paid_and_settled(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     fee = {"minor": 500, "per_amount": 1, "currency": "EUR"}
-    trade = await handed(ann, ben, **LADDER | {"price": fee})
-    await bring_back(ann, ben, trade)
+    trade = await handed_over_trade(ann, ben, **LADDER | {"price": fee})
+    await return_loan(ann, ben, trade)
     await ann.participant.trading.trade_service.paid(trade, None)
     for household in (ann, ben):
         node = household.participant

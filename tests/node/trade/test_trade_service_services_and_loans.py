@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.api.trade_json import awaits_person, shown_trade
@@ -24,34 +24,34 @@ HOUR_MS = 3_600_000
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
 async def agreed(lister: Household, taker: Household, lot: bytes, amount: int) -> bytes:
     await eventually(lambda: taker.has_lot(lot))
     trade = (await taker.participant.trading.trade_service.propose(lot, amount)).id
-    await lister.sees(trade, TradeState.PROPOSED)
+    await lister.wait_for_trade(trade, TradeState.PROPOSED)
     await lister.participant.trading.trade_service.accept(trade)
     for household in (lister, taker):
-        await household.sees(trade, TradeState.CONFIRMED)
+        await household.wait_for_trade(trade, TradeState.CONFIRMED)
     return trade
 
 
 async def fulfilled(lister: Household, taker: Household, trade: bytes) -> None:
     await lister.participant.trading.trade_service.handover(trade, taker.code(trade), None)
-    await taker.sees(trade, TradeState.IN_CUSTODY)
+    await taker.wait_for_trade(trade, TradeState.IN_CUSTODY)
     await taker.participant.trading.trade_service.receive(trade, None)
-    await lister.sees(trade, TradeState.DELIVERED)
+    await lister.wait_for_trade(trade, TradeState.DELIVERED)
     await lister.participant.trading.trade_service.paid(trade, None)
     for household in (lister, taker):
-        await household.sees(trade, TradeState.SETTLED)
+        await household.wait_for_trade(trade, TradeState.SETTLED)
 
 
 async def test_a_service_is_booked_by_the_hour_and_only_within_its_time_window(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     now_ms = machine_clock()
     window = {"from_ms": now_ms + HOUR_MS, "until_ms": now_ms + 5 * HOUR_MS}
     hours: dict[str, Any] = {
@@ -76,7 +76,7 @@ async def test_a_service_is_booked_by_the_hour_and_only_within_its_time_window(
 
 
 async def test_seats_go_to_several_buyers_until_the_car_is_full(lane: Street) -> None:
-    ann, ben, cyd = await lane.settle("ann", "ben", "cyd")
+    ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     lot = await ann.list(
         name="To Utrecht",
         category="rides",
@@ -94,7 +94,7 @@ async def test_seats_go_to_several_buyers_until_the_car_is_full(lane: Street) ->
 async def test_a_lent_tool_is_returned_by_a_second_handover_and_is_available_again(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list(
         name="Drill",
         category="tools/drill",
@@ -121,7 +121,7 @@ async def test_a_lent_tool_is_returned_by_a_second_handover_and_is_available_aga
         ]
     await ben.participant.trading.trade_service.give_back(trade, code)
     for household in (ann, ben):
-        await household.sees(trade, TradeState.RETURNED)
+        await household.wait_for_trade(trade, TradeState.RETURNED)
     await eventually(lambda: ben.participant.trading.trade_service.open_trades() == [])
     assert [each.id for each in desk.open_trades()] == [trade]
     await desk.put_back(trade, None)
@@ -137,18 +137,18 @@ async def test_a_lent_tool_is_returned_by_a_second_handover_and_is_available_aga
 
 
 async def test_a_loan_fee_can_be_confirmed_after_the_return(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list(name="Drill", category="tools/drill", unit="H87", amount=1, lent_s=3600)
     trade = await agreed(ann, ben, lot, 1)
     desk = ann.participant.trading.trade_service
     await desk.handover(trade, ben.code(trade), None)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
     await ben.participant.trading.trade_service.receive(trade, None)
-    await ann.sees(trade, TradeState.DELIVERED)
+    await ann.wait_for_trade(trade, TradeState.DELIVERED)
     code = desk.return_code(desk.trade(trade))
     assert code is not None
     await ben.participant.trading.trade_service.give_back(trade, code)
-    await ann.sees(trade, TradeState.RETURNED)
+    await ann.wait_for_trade(trade, TradeState.RETURNED)
     await desk.put_back(trade, None)
     await eventually(lambda: awaits_person(ann.participant, desk.trade(trade)))
     with pytest.raises(RefusedError, match="only the recipient can confirm"):
@@ -162,7 +162,7 @@ async def test_a_loan_fee_can_be_confirmed_after_the_return(lane: Street) -> Non
 
 
 async def test_a_sale_has_no_return_code(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     trade = await agreed(ann, ben, lot, 946)
     await fulfilled(ann, ben, trade)
@@ -172,7 +172,7 @@ async def test_a_sale_has_no_return_code(lane: Street) -> None:
 
 
 async def test_only_offers_that_ask_for_each_other_match_as_a_swap(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     free = {"minor": 0, "per_amount": 1, "currency": "EUR"}
     jam: dict[str, Any] = {"name": "Jam", "category": "food/jam", "unit": "H87", "price": free}
     eggs = jam | {"name": "Eggs", "category": "food/eggs", "amount": 12}
@@ -192,7 +192,7 @@ async def test_only_offers_that_ask_for_each_other_match_as_a_swap(lane: Street)
 
 
 async def test_a_swap_between_free_offers_is_matched_by_name(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     piece = {"unit": "H87", "category": "other", "amount": 6}
     for_jam = [{"category": "food/jam", "unit": "H87", "amount": 1}]
     for_eggs = [{"category": "food/eggs", "unit": "H87", "amount": 6}]
@@ -210,31 +210,31 @@ async def test_a_swap_between_free_offers_is_matched_by_name(lane: Street) -> No
 
 @pytest.mark.slow
 async def test_a_swaps_pickup_code_is_not_accepted_as_a_return_code(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     jam = await ann.list(name="Jam", category="food/jam")
     eggs = await ben.list(name="Eggs", category="food/eggs")
     await eventually(lambda: ann.has_lot(eggs) and ben.has_lot(jam))
     trade = (
         await ben.participant.trading.trade_service.propose(jam, None, given=[(eggs, None)])
     ).id
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     # The party that proposed the swap has nothing left to accept.
     assert not awaits_person(ben.participant, ben.participant.trading.trade_service.trade(trade))
     await ann.participant.trading.trade_service.accept(trade)
     for household in (ann, ben):
-        await household.sees(trade, TradeState.CONFIRMED)
+        await household.wait_for_trade(trade, TradeState.CONFIRMED)
     await ben.participant.trading.trade_service.handover(trade, ann.code(trade), None)
-    await ann.sees(trade, TradeState.IN_CUSTODY)
+    await ann.wait_for_trade(trade, TradeState.IN_CUSTODY)
     with pytest.raises(RefusedError, match="isn't the right return code"):
         await ann.participant.trading.trade_service.give_back(trade, ben.code(trade))
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
 
 
 async def test_a_missed_pickup_is_shown_as_not_picked_up_and_requires_no_action(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     trade = await agreed(ann, ben, await ann.list(), 473)
     lane.pass_time(15 * 24 * HOUR_MS, ann, ben)
     node = ben.participant

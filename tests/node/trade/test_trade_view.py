@@ -99,12 +99,12 @@ async def test_the_payment_receipt_records_a_price_that_was_renegotiated_before_
     anna, ben, _ = pair
     trade = await pair.agreed(await pair.listed(4000))
     await ben.step(trade, "price", amount_minor=minor)
-    await anna.sees(trade, lambda shown: shown["needs_reply"])
+    await anna.wait_for_trade(trade, lambda shown: shown["needs_reply"])
     await anna.step(trade, "price", amount_minor=minor)
     await pair.hand_over(trade)
     if minor:
         await anna.step(trade, "paid")
-    (leg,) = (await ben.sees(trade, lambda shown: shown["legs"][0]["paid"]))["legs"]
+    (leg,) = (await ben.wait_for_trade(trade, lambda shown: shown["legs"][0]["paid"]))["legs"]
     assert (leg["total_minor"], leg["paid_minor"]) == (4000, minor)
     with pytest.raises(RefusedError, match="no longer"):
         await ben.step(trade, "price", amount_minor=100)
@@ -131,7 +131,7 @@ async def test_a_later_price_reduction_message_cannot_undo_a_larger_agreed_disco
     anna, ben, _ = pair
     trade = await pair.hand_over(await pair.agreed(await pair.listed(4000)))
     await ben.step(trade, "issue", problem="damaged", remedy="discount", amount_minor=3000)
-    await anna.sees(trade, lambda shown: shown["issue"])
+    await anna.wait_for_trade(trade, lambda shown: shown["issue"])
     await anna.step(trade, "accept-issue")
     await anna.send(ben, trade, to_message(NewPrice(1, 2999, "EUR", "lower"), "Lower"))
     assert ben.debts(trade) == []

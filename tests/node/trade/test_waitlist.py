@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.node.participant import PrivateData
@@ -23,7 +23,7 @@ LONG_S = 3 * 24 * 3600
 @pytest.fixture
 async def lane(monkeypatch) -> AsyncIterator[Street]:
     monkeypatch.setattr("passby.node.sync._progress._DISCOVERY_S", 0)
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -39,7 +39,7 @@ async def ask(
     trade = await taker.participant.trading.trade_service.propose(
         lot, amount, respond_within_s=LONG_S, handover_until_ms=by_ms, backup=True
     )
-    await lister.sees(trade.id, TradeState.PROPOSED)
+    await lister.wait_for_trade(trade.id, TradeState.PROPOSED)
     return trade.id
 
 
@@ -51,14 +51,14 @@ def queue(who: Household, trade: bytes) -> None:
 async def test_the_next_in_the_queue_is_accepted_after_a_no_show(
     lane: Street,
 ) -> None:
-    ann, ben, cem, dia = await lane.settle("ann", "ben", "cem", "dia")
+    ann, ben, cem, dia = await lane.start_connected("ann", "ben", "cem", "dia")
     lot = await ann.list()
     soon_ms, late_ms = ann.clock() + 2 * HOUR_MS, ann.clock() + 3 * DAY_MS
     first = await ask(ben, ann, lot, by_ms=soon_ms)
     too_early = await ask(dia, ann, lot, by_ms=soon_ms)
     second = await ask(cem, ann, lot, by_ms=late_ms)
     await ann.participant.trading.trade_service.accept(first)
-    await ben.sees(first, TradeState.CONFIRMED)
+    await ben.wait_for_trade(first, TradeState.CONFIRMED)
     queue(ann, too_early)
     queue(ann, second)
     with pytest.raises(RefusedError):
@@ -66,24 +66,24 @@ async def test_the_next_in_the_queue_is_accepted_after_a_no_show(
     assert ann.participant.trading.trade_service.trade(second).state is TradeState.PROPOSED
     lane.pass_time(2 * HOUR_MS + MINUTE_MS, ann, ben, cem, dia)
     # Ben did not show up, and Dia's deadline has passed.
-    await cem.sees(second, TradeState.CONFIRMED)
+    await cem.wait_for_trade(second, TradeState.CONFIRMED)
     assert ann.participant.trading.trade_service.trade(first).state is TradeState.NO_SHOW
     assert ann.participant.trading.trade_service.trade(too_early).state is TradeState.LAPSED
     assert not ann.participant.trading.waiting_list.has(second)
 
 
 async def test_a_backup_buyer_gets_the_item_if_the_first_does_not_confirm(lane: Street) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     lot = await ann.list()
     first = await ask(ben, ann, lot, by_ms=ann.clock() + DAY_MS)
     second = await ask(cem, ann, lot, by_ms=ann.clock() + 3 * DAY_MS)
     await ben.stop()
     await ann.participant.trading.trade_service.accept(first)
-    await ann.sees(first, TradeState.RESERVED)
+    await ann.wait_for_trade(first, TradeState.RESERVED)
     queue(ann, second)
     assert ann.participant.trading.waiting_list.has(second)
     lane.pass_time(DAY_MS + MINUTE_MS, ann, cem)
-    await cem.sees(second, TradeState.CONFIRMED)
+    await cem.wait_for_trade(second, TradeState.CONFIRMED)
     assert ann.participant.trading.trade_service.trade(first).state is TradeState.LAPSED
     assert not ann.participant.trading.trade_service.trade(first).faults
 
@@ -92,12 +92,12 @@ async def test_a_backup_buyer_gets_the_item_if_the_first_does_not_confirm(lane: 
 async def test_a_buyer_at_the_per_person_limit_does_not_block_the_queue(
     lane: Street,
 ) -> None:
-    ann, ben, cem, eve = await lane.settle("ann", "ben", "cem", "eve")
+    ann, ben, cem, eve = await lane.start_connected("ann", "ben", "cem", "eve")
     lot = await ann.list(per_person=473)
     until_ms = ann.clock() + 3 * DAY_MS
     had = await ask(ben, ann, lot, 473)
     await ann.participant.trading.trade_service.accept(had)
-    await ben.sees(had, TradeState.CONFIRMED)
+    await ben.wait_for_trade(had, TradeState.CONFIRMED)
     gone = await ask(eve, ann, lot, 473, by_ms=ann.clock() + DAY_MS)
     await eve.stop()
     await ann.participant.trading.trade_service.accept(gone)
@@ -106,13 +106,13 @@ async def test_a_buyer_at_the_per_person_limit_does_not_block_the_queue(
     queue(ann, more)
     queue(ann, waits)
     lane.pass_time(DAY_MS + MINUTE_MS, ann, ben, cem)
-    await cem.sees(waits, TradeState.CONFIRMED)
+    await cem.wait_for_trade(waits, TradeState.CONFIRMED)
     assert ann.participant.trading.trade_service.trade(more).state is TradeState.PROPOSED
 
 
 @pytest.mark.slow
 async def test_the_queue_keeps_its_order_across_a_restart(lane: Street, tmp_path: Path) -> None:
-    ann, ben, cem, dia = await lane.settle("ann", "ben", "cem", "dia")
+    ann, ben, cem, dia = await lane.start_connected("ann", "ben", "cem", "dia")
     ann.private = PrivateData(queue_path=tmp_path / "queue.json")
     await ann.restart(ben, cem, dia)
     lot = await ann.list()
@@ -128,14 +128,14 @@ async def test_the_queue_keeps_its_order_across_a_restart(lane: Street, tmp_path
     # A handshake still in progress would report the time from before the clock was advanced.
     await eventually(lambda: sum(ann.participant.replication.synced_peers.values()) == 2)
     lane.pass_time(DAY_MS + MINUTE_MS, ann, cem, dia)
-    await cem.sees(third, TradeState.CONFIRMED)
+    await cem.wait_for_trade(third, TradeState.CONFIRMED)
     assert ann.participant.trading.trade_service.trade(second).state is TradeState.PROPOSED
     assert ann.participant.trading.waiting_list.has(second)
 
 
 @pytest.mark.slow
 async def test_per_person_limits_and_the_minimum_order_are_enforced(lane: Street) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     await ann.vouch(ben, cem)
     lot = await ann.list(per_person=400, per_day=250, price=FREE)
     await eventually(lambda: ben.has_lot(lot) and cem.has_lot(lot))
@@ -147,7 +147,7 @@ async def test_per_person_limits_and_the_minimum_order_are_enforced(lane: Street
         await ann.participant.trading.trade_service.accept(second)
     other = await ask(cem, ann, lot, 250)
     await ann.participant.trading.trade_service.accept(other)
-    await cem.sees(other, TradeState.CONFIRMED)
+    await cem.wait_for_trade(other, TradeState.CONFIRMED)
     with pytest.raises(UsageError, match="below the minimum"):
         await ann.list(per_person=1, minimum=2)
 
@@ -163,7 +163,7 @@ free = true
 async def test_an_auto_accept_rule_applies_only_to_free_expiring_goods_and_followed_buyers(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     ann.private = PrivateData(rules_path=tmp_path / "rules.toml")
     (tmp_path / "rules.toml").write_text(RULE, encoding="utf-8")
     await ann.restart(ben, cem)
@@ -173,7 +173,7 @@ async def test_an_auto_accept_rule_applies_only_to_free_expiring_goods_and_follo
     dear = await ann.list(best_before_ms=ann.clock() + DAY_MS)
     unasked = [await ask(ben, ann, soon), await ask(cem, ann, later), await ask(cem, ann, dear)]
     taken = await ask(cem, ann, soon)
-    await cem.sees(taken, TradeState.CONFIRMED)
+    await cem.wait_for_trade(taken, TradeState.CONFIRMED)
     for trade in unasked:
         assert ann.participant.trading.trade_service.trade(trade).state is TradeState.PROPOSED
 
@@ -182,7 +182,7 @@ async def test_an_auto_accept_rule_applies_only_to_free_expiring_goods_and_follo
 async def test_an_auto_accept_rule_for_vouched_buyers_leaves_strangers_requests_pending(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, eve, mal = await lane.settle("ann", "eve", "mal")
+    ann, eve, mal = await lane.start_connected("ann", "eve", "mal")
     (tmp_path / "rules.toml").write_text('[[accept]]\nto = "vouched"\n', encoding="utf-8")
     ann.private = PrivateData(rules_path=tmp_path / "rules.toml")
     await ann.restart(eve, mal)
@@ -192,7 +192,7 @@ async def test_an_auto_accept_rule_for_vouched_buyers_leaves_strangers_requests_
     await ben.join(ann)
     await ann.vouch(ben)
     taken = await ask(ben, ann, lot, 100)
-    await ben.sees(taken, TradeState.CONFIRMED)
+    await ben.wait_for_trade(taken, TradeState.CONFIRMED)
     assert [ann.participant.trading.trade_service.trade(trade).state for trade in asked] == [
         TradeState.PROPOSED
     ] * 2
@@ -238,7 +238,7 @@ def test_an_error_in_the_rules_names_its_line(text: str, line: int) -> None:
 async def test_automation_rules_are_disabled_while_the_rules_file_is_invalid(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     path = tmp_path / "rules.toml"
     path.write_text(RULE.replace("followed", "vouched"), encoding="utf-8")
     ann.private = PrivateData(rules_path=path)
@@ -257,12 +257,12 @@ async def test_automation_rules_are_disabled_while_the_rules_file_is_invalid(
 
 
 async def test_accepting_an_automatically_accepted_trade_changes_nothing(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     trade = await ask(ben, ann, lot)
     queue(ann, trade)
     # The user saw the prompt just before the node accepted automatically.
     for _ in range(2):
         await ann.participant.trading.trade_service.accept(trade)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     assert len(ann.participant.trading.trade_service.trade(trade).legs[0].reserves) == 1

@@ -1,15 +1,15 @@
 """The waiting list does not sell a paused offer."""
 
 import trio
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.protocol.trade import TradeState
 
 
 async def test_the_next_buyer_waits_until_the_offer_is_resumed(autojump_clock, monkeypatch):
-    async with street(MemoryMaker()) as lane:
-        ann, *buyers = await lane.settle("ann", "ben", "cem")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, *buyers = await lane.start_connected("ann", "ben", "cem")
         node, lot = ann.participant, await ann.list()
         await eventually(lambda: all(buyer.has_lot(lot) for buyer in buyers))
         first, second = [
@@ -17,7 +17,7 @@ async def test_the_next_buyer_waits_until_the_offer_is_resumed(autojump_clock, m
             for buyer in buyers
         ]
         for trade in (first, second):
-            await ann.sees(trade, TradeState.PROPOSED)
+            await ann.wait_for_trade(trade, TradeState.PROPOSED)
         await node.trading.trade_service.accept(first)
         node.trading.waiting_list.add(node.trading.trade_service.trade(second))
         await node.own_offers.pause(lot)
@@ -27,4 +27,4 @@ async def test_the_next_buyer_waits_until_the_offer_is_resumed(autojump_clock, m
         await trio.sleep(5)
         assert node.trading.trade_service.trade(second).state is TradeState.PROPOSED
         await node.own_offers.resume(lot)
-        await ann.sees(second, TradeState.CONFIRMED)
+        await ann.wait_for_trade(second, TradeState.CONFIRMED)

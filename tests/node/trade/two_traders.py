@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 from typing import Any, NamedTuple
 
 import msgspec
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.api.messages import MessagesApi, ThreadsApi
@@ -37,16 +37,18 @@ class Trader:
     async def step(self, trade: str, name: str, **fields: Any) -> TradeJson:
         return await self.trades.step(trade, name, msgspec.convert(fields, StepBody))
 
-    async def sees(self, trade: str, condition: Callable[[TradeJson], object]) -> TradeJson:
+    async def wait_for_trade(
+        self, trade: str, condition: Callable[[TradeJson], object]
+    ) -> TradeJson:
         """Wait until the trade's JSON meets `condition`, and return it."""
         known = lambda: self.household.trade(bytes.fromhex(trade))  # noqa: E731
         await eventually(lambda: known() is not None and bool(condition(self.trades.trade(trade))))
         return self.trades.trade(trade)
 
-    async def sees_state(self, trade: str, state: str) -> TradeJson:
-        return await self.sees(trade, lambda shown: shown["state"] == state)
+    async def wait_for_state(self, trade: str, state: str) -> TradeJson:
+        return await self.wait_for_trade(trade, lambda shown: shown["state"] == state)
 
-    async def sees_offer(self, state: str, total_minor: int) -> PriceOfferJson:
+    async def wait_for_price_offer(self, state: str, total_minor: int) -> PriceOfferJson:
         """Wait until the only price offer has this state and price, and return it."""
         await eventually(
             lambda: (
@@ -89,25 +91,25 @@ class Pair(NamedTuple):
 
     async def agreed(self, lot: bytes, **fields: Any) -> str:
         trade = await self.ben.propose(lot, **fields)
-        await self.anna.sees_state(trade, "PROPOSED")
+        await self.anna.wait_for_state(trade, "PROPOSED")
         await self.anna.step(trade, "accept")
-        await self.anna.sees_state(trade, "CONFIRMED")
-        await self.ben.sees_state(trade, "CONFIRMED")
+        await self.anna.wait_for_state(trade, "CONFIRMED")
+        await self.ben.wait_for_state(trade, "CONFIRMED")
         return trade
 
     async def hand_over(self, trade: str) -> str:
         await self.anna.step(trade, "handover", code=self.ben.trades.trade(trade)["code"])
-        await self.ben.sees(trade, lambda shown: shown["legs"][0]["handed_over"])
+        await self.ben.wait_for_trade(trade, lambda shown: shown["legs"][0]["handed_over"])
         return trade
 
     async def give_back(self, trade: str) -> None:
-        shown = await self.anna.sees(trade, lambda shown: shown["return_code"])
+        shown = await self.anna.wait_for_trade(trade, lambda shown: shown["return_code"])
         await self.ben.step(trade, "return", code=shown["return_code"])
-        await self.anna.sees(trade, lambda shown: shown["legs"][0]["returned"])
+        await self.anna.wait_for_trade(trade, lambda shown: shown["legs"][0]["returned"])
 
 
 @asynccontextmanager
 async def two_traders() -> AsyncIterator[Pair]:
-    async with street(MemoryMaker()) as lane:
-        anna, ben = await lane.settle("Anna", "Ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        anna, ben = await lane.start_connected("Anna", "Ben")
         yield Pair(Trader(anna), Trader(ben), lane)

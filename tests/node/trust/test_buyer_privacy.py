@@ -9,7 +9,7 @@ import trio
 from tests.node.networks import eventually
 from tests.node.street import Household, Street
 from tests.node.trade.test_pending_ratings import agree, hand_over
-from tests.node.trust.test_reputation import lane, traded
+from tests.node.trust.test_reputation import lane, settled_trade
 
 from passby.node.api.people import PeopleApi
 from passby.node.participant import PrivateData
@@ -36,10 +36,10 @@ def _reviews(reader: Household, name: str) -> list[tuple[str | None, int, str]]:
 async def test_bystanders_see_a_private_buyers_review_but_do_not_count_it_in_the_rating(
     lane: Street,
 ) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     await cem.vouch(ann)
     await cem.vouch(ben)
-    trade = await traded(ann, ben)
+    trade = await settled_trade(ann, ben)
     await _rate(ben, trade, 2, "Leaks")
     await _rate(ann, trade, 4)
     await eventually(lambda: _reviews(ann, "ann") == [("ben", 2, "counted")])
@@ -59,9 +59,9 @@ async def test_bystanders_see_a_private_buyers_review_but_do_not_count_it_in_the
 
 
 async def test_the_people_api_does_not_treat_a_private_trades_key_as_a_person(lane: Street) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
-    trade = await traded(ann, ben)
-    await cem.sees(trade, TradeState.SETTLED)
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
+    trade = await settled_trade(ann, ben)
+    await cem.wait_for_trade(trade, TradeState.SETTLED)
     chain = cem.participant.trading.trade_service.trade(trade).taker.hex()
     await eventually(lambda: cem.participant.chains.heads.keys() >= {ann.author, ben.author})
     assert PeopleApi(cem.participant).vouches()["strangers"]["authors"] == 2
@@ -80,11 +80,11 @@ async def test_the_people_api_does_not_treat_a_private_trades_key_as_a_person(la
 async def test_either_party_can_reveal_a_private_buyer_without_revealing_the_price(
     lane: Street, revealer: str
 ) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     await cem.vouch(ann)
     await cem.vouch(ben)
-    trade = await traded(ann, ben)
-    await cem.sees(trade, TradeState.SETTLED)
+    trade = await settled_trade(ann, ben)
+    await cem.wait_for_trade(trade, TradeState.SETTLED)
     await _rate(ben, trade, 5, reveal=revealer == "buyer")
     await _rate(ann, trade, 3, "Late", reveal=revealer == "seller")
 
@@ -103,7 +103,7 @@ async def test_either_party_can_reveal_a_private_buyer_without_revealing_the_pri
 async def test_a_pending_rating_remembers_whether_to_reveal_the_buyer_across_a_restart(
     lane: Street, tmp_path: Path, *, is_named: bool
 ) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     await ben.stop()
     ben.private = PrivateData(ratings_path=tmp_path / "ratings.json")
     await ben.start()
@@ -115,7 +115,7 @@ async def test_a_pending_rating_remembers_whether_to_reveal_the_buyer_across_a_r
     await _rate(ben, trade, 5, reveal=is_named)
     await ben.participant.trading.trade_service.receive(trade, None)
     await ben.restart(ann)
-    await ann.sees(trade, TradeState.DELIVERED)
+    await ann.wait_for_trade(trade, TradeState.DELIVERED)
     await ann.participant.trading.trade_service.paid(trade, None)
     name = "ben" if is_named else "Private buyer"
     await eventually(lambda: [review[0] for review in _reviews(cem, "ann")] == [name])
@@ -124,7 +124,7 @@ async def test_a_pending_rating_remembers_whether_to_reveal_the_buyer_across_a_r
 async def test_a_device_without_the_trade_key_needs_consent_to_sign_steps_that_reveal_the_buyer(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     trade = await agree(ann, ben, await ann.list(), 400)
     await hand_over(ann, ben, trade)
     chains, service = ben.participant.chains, ben.participant.trading.trade_service

@@ -2,7 +2,7 @@
 
 import pytest
 from tests.ledger.people import Person
-from tests.node.networks import MemoryMaker
+from tests.node.networks import MemoryNetworkFactory
 from tests.node.street import street
 
 from passby.ledger.ingest import SignatureCheck
@@ -10,7 +10,7 @@ from passby.ledger.ingest import SignatureCheck
 
 @pytest.fixture
 async def node():
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         yield (await lane.open("ann")).participant
 
 
@@ -35,5 +35,5 @@ async def test_a_revocation_reveals_the_owner_of_a_device_whose_chain_has_alread
         await node.chains.admit(device.records, SignatureCheck.RUNS)
     assert node.chains.is_frozen(private.public)
     assert len(node.names.one_of_each([phone.public, private.public])) == 2
-    await node.chains.add_statement(bob.seal(private.records[0], bob.opening(private)))
+    await node.chains.add_statement(bob.revocation(private.records[0], bob.opening(private)))
     assert len(node.names.one_of_each([phone.public, private.public])) == 1

@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Street, street
 
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
 async def test_peers_see_a_changed_display_name(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     names = ben.participant.names
     await eventually(lambda: names.of(ann.author) == "ann")
     for name in ("Anna", "Anna B."):

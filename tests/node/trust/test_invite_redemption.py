@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import BRAKE_FLUID, Household, Street, street
 
 from passby.node.market.listing import draft_of, read_listed
@@ -20,7 +20,7 @@ from passby.protocol.errors import LocalError, UsageError
 
 @pytest.fixture
 async def here() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as made:
+    async with street(MemoryNetworkFactory()) as made:
         yield made
 
 
@@ -113,7 +113,7 @@ async def test_an_invite_expires(here: Street) -> None:
 
 
 async def test_a_spent_invite_stays_spent_after_a_restart(tmp_path: Path) -> None:
-    async with street(MemoryMaker(), tmp_path) as here:
+    async with street(MemoryNetworkFactory(), tmp_path) as here:
         ann, ben, cyd = [await here.open(name) for name in ("ann", "ben", "cyd")]
         link = invite_link(ann)
         assert await redeem(ben, link) is InviteAnswer.WELCOME

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 import trio.testing
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.ledger.ingest import SignatureCheck
@@ -19,26 +19,26 @@ from passby.protocol.trade import TradeState
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
-async def traded(lister: Household, taker: Household) -> bytes:
+async def settled_trade(lister: Household, taker: Household) -> bytes:
     """Run a purchase through to settlement."""
     lot = await lister.list()
     await eventually(lambda: taker.has_lot(lot))
     trade = (await taker.participant.trading.trade_service.propose(lot, None)).id
-    await lister.sees(trade, TradeState.PROPOSED)
+    await lister.wait_for_trade(trade, TradeState.PROPOSED)
     await lister.participant.trading.trade_service.accept(trade)
     for household in (lister, taker):
-        await household.sees(trade, TradeState.CONFIRMED)
+        await household.wait_for_trade(trade, TradeState.CONFIRMED)
     await lister.participant.trading.trade_service.handover(trade, taker.code(trade), None)
-    await taker.sees(trade, TradeState.IN_CUSTODY)
+    await taker.wait_for_trade(trade, TradeState.IN_CUSTODY)
     await taker.participant.trading.trade_service.receive(trade, None)
-    await lister.sees(trade, TradeState.DELIVERED)
+    await lister.wait_for_trade(trade, TradeState.DELIVERED)
     await lister.participant.trading.trade_service.paid(trade, None)
     for household in (lister, taker):
-        await household.sees(trade, TradeState.SETTLED)
+        await household.wait_for_trade(trade, TradeState.SETTLED)
     return trade
 
 
@@ -49,14 +49,14 @@ def reputation(household: Household, whom: str) -> dict[str, Any]:
 @pytest.mark.slow
 @pytest.mark.usefixtures("public_trades")
 async def test_trades_of_both_devices_count_for_their_owner(lane: Street) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     phone = await lane.open("phone", of=ann)
     await phone.join(ann, ben, cem)
     await phone.participant.names.publish("ann")
     await eventually(lambda: ben.participant.names.of(phone.author) == "ann")
-    await traded(ann, ben)
-    await traded(phone, ben)
-    await traded(phone, cem)
+    await settled_trade(ann, ben)
+    await settled_trade(phone, ben)
+    await settled_trade(phone, cem)
     await eventually(lambda: reputation(ben, "ann")["trades"] == 3)
     for whom in ("ann", ann.author.hex(), phone.author.hex()):
         found = reputation(ben, whom)
@@ -68,7 +68,7 @@ async def test_trades_of_both_devices_count_for_their_owner(lane: Street) -> Non
 
 
 async def test_two_people_with_the_same_name_are_not_merged(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     other = await lane.open("other")
     await other.join(ann, ben)
     await other.participant.names.publish("ann")
@@ -93,9 +93,9 @@ def computed(monkeypatch):
 async def test_trust_is_recomputed_in_the_background_after_a_trade_with_a_new_partner(
     lane, computed
 ):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     assert ben.author not in ann.participant.reputations.trust
-    await traded(ann, ben)
+    await settled_trade(ann, ben)
     await eventually(
         lambda: any(ann.author in own and ben.author in view.trust for own, view in computed)
     )
@@ -121,8 +121,8 @@ async def test_a_change_of_storage_quota_does_not_recompute_trust(lane, computed
 
 
 async def test_a_partners_new_device_is_trusted_without_another_trade(lane):
-    ann, ben = await lane.settle("ann", "ben")
-    await traded(ann, ben)
+    ann, ben = await lane.start_connected("ann", "ben")
+    await settled_trade(ann, ben)
     await eventually(lambda: ann.author in ben.participant.reputations.trust)
     phone = await lane.open("phone", of=ann)
     genesis = phone.participant.chains.reader.record_at(phone.author, 1)

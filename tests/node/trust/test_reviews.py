@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from tests.node.networks import eventually
 from tests.node.street import Household, Street
-from tests.node.trust.test_reputation import lane, traded
+from tests.node.trust.test_reputation import lane, settled_trade
 
 from passby.node.api.people import PeopleApi
 from passby.node.storage._trade_signing import append_step
@@ -26,24 +26,24 @@ async def _rate_regardless_of_state(rater: Household, trade: bytes, stars: int) 
 async def test_a_review_is_listed_after_the_handover_and_counts_once_the_trade_is_settled(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     people, lot = PeopleApi(ann.participant), await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = (await ben.participant.trading.trade_service.propose(lot, None)).id
     await _rate_regardless_of_state(ben, trade, 1)
-    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade)
     for household in (ann, ben):
-        await household.sees(trade, TradeState.CONFIRMED)
+        await household.wait_for_trade(trade, TradeState.CONFIRMED)
     assert people.reviews()["total"] == 0
 
     def statuses() -> list[str]:
         return [review["status"] for review in people.reviews()["reviews"]]
 
     await ann.participant.trading.trade_service.handover(trade, ben.code(trade), None)
-    await ben.sees(trade, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
     await ben.participant.trading.trade_service.receive(trade, 100)
-    await ann.sees(trade, TradeState.DISPUTED)
+    await ann.wait_for_trade(trade, TradeState.DISPUTED)
     await eventually(lambda: statuses() == ["unsettled"])
     known = people.reputation(ann.author.hex())
     assert (known["stars"], known["reviews"], known["counted_reviews"]) == (None, 1, 0)
@@ -56,9 +56,9 @@ async def test_a_review_is_listed_after_the_handover_and_counts_once_the_trade_i
 async def test_replying_to_a_review_requires_leaving_a_review_first_and_changes_no_rating(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     anns, bens = PeopleApi(ann.participant), PeopleApi(ben.participant)
-    trade = await traded(ann, ben)
+    trade = await settled_trade(ann, ben)
     await rate(
         ben.participant.chains, ben.participant.trading.trade_service.trade(trade), 2, "Leaks"
     )
@@ -86,10 +86,10 @@ async def test_replying_to_a_review_requires_leaving_a_review_first_and_changes_
 
 
 async def test_reviews_are_paged_newest_first(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     people = PeopleApi(ben.participant)
     for stars in (3, 4, 5):
-        trade = ben.participant.trading.trade_service.trade(await traded(ann, ben))
+        trade = ben.participant.trading.trade_service.trade(await settled_trade(ann, ben))
         await rate(ben.participant.chains, trade, stars, None)
     await eventually(lambda: people.reviews("ann")["total"] == 3)
     pages = [people.reviews("ann", limit=2, offset=offset)["reviews"] for offset in (0, 2, 4)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.ledger.reader_sqlite import SqliteReader
@@ -28,8 +28,8 @@ def settled_with(partner: bytes) -> SimpleNamespace:
 async def test_each_new_trade_partners_vouches_are_read_once_and_extend_the_web_of_trust(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    async with street(MemoryMaker()) as lane:
-        ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
         await ben.vouch(cem)
         chains = ann.participant.chains
         await eventually(lambda: chains.reader.vouched_by(ben.author))

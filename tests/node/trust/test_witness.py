@@ -10,7 +10,12 @@ from pathlib import Path
 
 import pytest
 import trio
-from tests.node.networks import Libp2pMaker, Maker, MemoryMaker, eventually
+from tests.node.networks import (
+    Libp2pNetworkFactory,
+    MemoryNetworkFactory,
+    NetworkFactory,
+    eventually,
+)
 from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.ledger.checkpoint import origin_of
@@ -25,15 +30,21 @@ from passby.protocol.trade import TradeState
 
 
 @pytest.fixture(params=["memory", "libp2p"])
-def environment(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Maker, Path | None]:
+def environment(
+    request: pytest.FixtureRequest, tmp_path: Path
+) -> tuple[NetworkFactory, Path | None]:
     """Return a network maker and a ledger directory: either all in memory, or all real."""
-    return (MemoryMaker(), None) if request.param == "memory" else (Libp2pMaker(), tmp_path)
+    return (
+        (MemoryNetworkFactory(), None)
+        if request.param == "memory"
+        else (Libp2pNetworkFactory(), tmp_path)
+    )
 
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
     """Yield an in-memory network that uses real time and threads."""
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -46,18 +57,18 @@ def policy(k: int, *witnesses: Household) -> Policy:
     return Policy(named, {"quorum": type(group)(group.k, tuple(named))}, "quorum")
 
 
-async def reserved(ann: Household, ben: Household) -> bytes:
+async def reserved_trade(ann: Household, ben: Household) -> bytes:
     """Have Ann publish an offer and accept Ben's proposal. Return the trade."""
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, 473)
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade.id)
     await eventually(lambda: (seen := ben.trade(trade.id)) and seen.legs[0].reserve)
     return trade.id
 
 
-def cover(taker: Household, trade: bytes) -> QuorumStatus:
+def quorum_status(taker: Household, trade: bytes) -> QuorumStatus:
     found = taker.participant.quorum.cover(taker.participant.trading.trade_service.trade(trade))
     assert found is not None
     return found
@@ -65,14 +76,14 @@ def cover(taker: Household, trade: bytes) -> QuorumStatus:
 
 @pytest.mark.slow
 async def test_a_buyer_confirms_once_two_of_three_witnesses_have_cosigned(
-    environment: tuple[Maker, Path | None],
+    environment: tuple[NetworkFactory, Path | None],
 ) -> None:
     async with street(*environment) as here:
-        ann, ben, *witnesses = await here.settle("ann", "ben", "carl", "dora", "emil")
+        ann, ben, *witnesses = await here.start_connected("ann", "ben", "carl", "dora", "emil")
         ben.policy = policy(2, *witnesses)
-        trade = await reserved(ann, ben)
-        await ben.sees(trade, TradeState.CONFIRMED)
-        vouched = cover(ben, trade)
+        trade = await reserved_trade(ann, ben)
+        await ben.wait_for_trade(trade, TradeState.CONFIRMED)
+        vouched = quorum_status(ben, trade)
         assert vouched.reached
         assert len(vouched.cosigned) >= 2
         held = [
@@ -88,9 +99,9 @@ async def test_a_buyer_confirms_once_two_of_three_witnesses_have_cosigned(
 async def test_a_buyer_without_a_witness_policy_confirms_without_waiting_for_cosignatures(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
-    trade = await reserved(ann, ben)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    ann, ben = await lane.start_connected("ann", "ben")
+    trade = await reserved_trade(ann, ben)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     assert ben.participant.quorum.cover(ben.participant.trading.trade_service.trade(trade)) is None
 
 
@@ -98,26 +109,26 @@ async def test_a_buyer_without_a_witness_policy_confirms_without_waiting_for_cos
 async def test_a_buyer_without_a_quorum_waits_and_names_the_missing_witnesses(
     lane: Street,
 ) -> None:
-    ann, ben, carl, dora = await lane.settle("ann", "ben", "carl", "dora")
+    ann, ben, carl, dora = await lane.start_connected("ann", "ben", "carl", "dora")
     ben.policy = policy(2, carl, dora)
     await dora.stop()
-    trade = await reserved(ann, ben)
-    await eventually(lambda: cover(ben, trade).cosigned == ("carl",))
-    assert not cover(ben, trade).reached
-    assert cover(ben, trade).lacking == ("dora",)
+    trade = await reserved_trade(ann, ben)
+    await eventually(lambda: quorum_status(ben, trade).cosigned == ("carl",))
+    assert not quorum_status(ben, trade).reached
+    assert quorum_status(ben, trade).lacking == ("dora",)
     assert ben.trade(trade).state is TradeState.RESERVED
     await dora.start()
     await dora.join(ann, ben, carl)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
 
 
 async def test_a_trade_without_a_quorum_lapses_unconfirmed(lane: Street) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     ben.policy = policy(1, carl)
     carl.participant.own_witness.is_on = False
-    trade = await reserved(ann, ben)
+    trade = await reserved_trade(ann, ben)
     lane.pass_time(HANDOVER_WITHIN_S * 1000 + MINUTE_MS, ann, ben)
-    await ben.sees(trade, TradeState.LAPSED)
+    await ben.wait_for_trade(trade, TradeState.LAPSED)
     assert not ben.trade(trade).confirms
     await eventually(lambda: ann.trade(trade).legs[0].releases)
 
@@ -125,24 +136,24 @@ async def test_a_trade_without_a_quorum_lapses_unconfirmed(lane: Street) -> None
 async def test_a_buyer_listed_in_their_own_witness_policy_counts_as_a_cosigner(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     ben.policy = policy(1, ben)
-    trade = await reserved(ann, ben)
-    await ben.sees(trade, TradeState.CONFIRMED)
-    assert cover(ben, trade).cosigned == ("ben",)
+    trade = await reserved_trade(ann, ben)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
+    assert quorum_status(ben, trade).cosigned == ("ben",)
 
 
 async def test_a_peer_supplies_the_checkpoint_of_an_offline_seller(lane: Street) -> None:
-    ann, ben, carl, dora = await lane.settle("ann", "ben", "carl", "dora")
+    ann, ben, carl, dora = await lane.start_connected("ann", "ben", "carl", "dora")
     carl.policy = policy(1, dora)
     # Carl buys a little later, so his witness has cosigned a checkpoint that covers Ben's trade.
     ben.policy = policy(1, await lane.open("late"))
-    trade = await reserved(ann, ben)
-    await carl.sees(trade, TradeState.RESERVED)
+    trade = await reserved_trade(ann, ben)
+    await carl.wait_for_trade(trade, TradeState.RESERVED)
     await carl.participant.quorum.renew(carl.participant.trading.trade_service.trade(trade), 0)
     await ann.stop()
     ben.policy = policy(1, dora)
-    await eventually(lambda: cover(ben, trade).reached)
+    await eventually(lambda: quorum_status(ben, trade).reached)
     await eventually(lambda: ben.trade(trade).confirm)
 
 
@@ -150,31 +161,33 @@ async def test_a_peer_supplies_the_checkpoint_of_an_offline_seller(lane: Street)
 async def test_raising_the_quorum_from_one_witness_to_three_gets_all_three_cosignatures(
     lane: Street,
 ) -> None:
-    ann, ida, ben, *witnesses = await lane.settle("ann", "ida", "ben", "carl", "dora", "emil")
+    ann, ida, ben, *witnesses = await lane.start_connected(
+        "ann", "ida", "ben", "carl", "dora", "emil"
+    )
     ben.policy = policy(1, *witnesses)
-    trade = await reserved(ann, ben)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    trade = await reserved_trade(ann, ben)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     ben.policy = policy(3, *witnesses)
-    trade = await reserved(ida, ben)
-    await ben.sees(trade, TradeState.CONFIRMED)
-    assert len(cover(ben, trade).cosigned) == 3
+    trade = await reserved_trade(ida, ben)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
+    assert len(quorum_status(ben, trade).cosigned) == 3
 
 
 async def test_an_unreadable_witness_policy_blocks_trade_confirmation(lane: Street) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
 
     def broken() -> Policy:
         raise ConfigError("Witness policy, line 1: nonsense.")
 
     ben.participant.quorum._read_policy = broken
-    trade = await reserved(ann, ben)
-    await ann.sees(trade, TradeState.RESERVED)
+    trade = await reserved_trade(ann, ben)
+    await ann.wait_for_trade(trade, TradeState.RESERVED)
     ben.participant.trading.trade_service.look()
     await trio.testing.wait_all_tasks_blocked(0.01)
     assert not ben.trade(trade).confirms
     ben.participant.quorum._read_policy = lambda: policy(1, carl)
     ben.participant.trading.trade_service.look()
-    await ben.sees(trade, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
 
 
 # --- before paying in advance ------------------------------------------------------------
@@ -184,10 +197,10 @@ async def test_an_unreadable_witness_policy_blocks_trade_confirmation(lane: Stre
 async def test_the_witness_check_before_an_advance_payment_requires_fresh_cosignatures(
     lane: Street,
 ) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     ben.policy = policy(1, carl)
-    trade = await reserved(ann, ben)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    trade = await reserved_trade(ann, ben)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     witnesses = WitnessesApi(ben.participant)
     assert (await witnesses.check(trade)).state is TradeState.CONFIRMED
     lane.pass_time(10 * MINUTE_MS, ann, ben, carl)
@@ -207,10 +220,10 @@ async def test_the_witness_check_before_an_advance_payment_requires_fresh_cosign
 async def test_a_buyer_can_check_the_witness_quorum_of_a_confirmed_trade_with_the_seller_offline(
     lane: Street,
 ) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     ben.policy = policy(1, carl)
-    trade = await reserved(ann, ben)
-    seen = await ben.sees(trade, TradeState.CONFIRMED)
+    trade = await reserved_trade(ann, ben)
+    seen = await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     commit = seen.legs[0].commit
     assert commit is not None
 
@@ -227,12 +240,12 @@ async def test_a_buyer_can_check_the_witness_quorum_of_a_confirmed_trade_with_th
 async def test_the_witness_check_for_advance_payment_needs_a_policy_and_a_confirmed_trade(
     lane: Street,
 ) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     with pytest.raises(RefusedError, match="has no witness policy"):
         await WitnessesApi(ben.participant).check(bytes(32))
     ben.policy = policy(1, carl)
     carl.participant.own_witness.is_on = False
-    trade = await reserved(ann, ben)
+    trade = await reserved_trade(ann, ben)
     with pytest.raises(RefusedError, match="no advance payment is due"):
         await WitnessesApi(ben.participant).check(trade)
 
@@ -241,10 +254,10 @@ async def test_the_witness_check_for_advance_payment_needs_a_policy_and_a_confir
 
 
 async def test_a_node_shows_what_it_cosigned_and_the_witnesses_it_knows(lane: Street) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     ben.policy = policy(1, carl)
-    trade = await reserved(ann, ben)
-    await ben.sees(trade, TradeState.CONFIRMED)
+    trade = await reserved_trade(ann, ben)
+    await ben.wait_for_trade(trade, TradeState.CONFIRMED)
     shown = await WitnessesApi(carl.participant).show()
     assert [chain["author"] for chain in shown["cosigned"]] == [ann.author.hex()]
     shown = await WitnessesApi(ben.participant).show()
@@ -257,7 +270,7 @@ async def test_a_node_shows_what_it_cosigned_and_the_witnesses_it_knows(lane: St
 async def test_checkpoint_queries_do_not_reveal_which_trade_is_being_checked(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ann, ben, carl = await lane.settle("ann", "ben", "carl")
+    ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     await ben.vouch(carl)
     for peer in (ann, carl):
         await ben.participant.peer_identities.prove(peer.network.peer_id)
@@ -270,9 +283,9 @@ async def test_checkpoint_queries_do_not_reveal_which_trade_is_being_checked(
         return newest(checkpoints, author, least)
 
     monkeypatch.setattr(Checkpoints, "newest", answer)
-    trade = await reserved(ann, ben)
+    trade = await reserved_trade(ann, ben)
     for household in (ben, carl):
-        await household.sees(trade, TradeState.CONFIRMED)
+        await household.wait_for_trade(trade, TradeState.CONFIRMED)
     result = await WitnessesApi(ben.participant).seen(trade.hex())
     assert [witness["author"] for witness in result["seen_by"]] == [carl.author.hex()]
     assert set(sizes) == {1}

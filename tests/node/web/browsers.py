@@ -7,7 +7,7 @@ import re
 from typing import Any, Final
 from urllib.parse import urlencode
 
-from tests.node.web.asking import Answer, ask, entered
+from tests.node.web.http_client import PageResponse, http_request, open_sign_in_link
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
@@ -20,22 +20,24 @@ class Browser:
 
     def __init__(self, home: LocalNode, scope: str = "whole") -> None:
         self.home = home
-        self._origin, self._cookie = entered(home.post("/v1/page", {"scope": scope})["link"])
+        self._origin, self._cookie = open_sign_in_link(
+            home.post("/v1/page", {"scope": scope})["link"]
+        )
 
-    def get(self, path: str, **query: str) -> Answer:
+    def get(self, path: str, **query: str) -> PageResponse:
         """Open a page."""
         path = f"{path}?{urlencode(query)}" if query else path
-        return ask(self._origin, path, Cookie=self._cookie)
+        return http_request(self._origin, path, Cookie=self._cookie)
 
     def read(self, path: str, **query: str) -> str:
         """Return the visible text of a page."""
-        return words(self.get(path, **query))
+        return page_text(self.get(path, **query))
 
-    def post(self, path: str, **fields: str) -> Answer:
+    def post(self, path: str, **fields: str) -> PageResponse:
         """Send a form."""
-        return ask(self._origin, path, fields, Cookie=self._cookie)
+        return http_request(self._origin, path, fields, Cookie=self._cookie)
 
-    def post_file(self, path: str, name: str, data: bytes, **fields: str) -> Answer:
+    def post_file(self, path: str, name: str, data: bytes, **fields: str) -> PageResponse:
         """Send a form with a file in its field `name`."""
         parts = [(f'"{field}"', value.encode()) for field, value in fields.items()]
         parts.append((f'"{name}"; filename="photo.jpg"', data))
@@ -47,16 +49,16 @@ class Browser:
         )
         kind = "multipart/form-data; boundary=end"
         whole = body + b"--end--\r\n"
-        return ask(self._origin, path, whole, Cookie=self._cookie, Content_Type=kind)
+        return http_request(self._origin, path, whole, Cookie=self._cookie, Content_Type=kind)
 
 
-def words(answer: Answer) -> str:
+def page_text(answer: PageResponse) -> str:
     """Return a page without its markup."""
     plain = re.sub(r"<[^>]+>", " ", answer.page)
     return " ".join(html.unescape(plain).split())
 
 
-def listed(browser: Browser, **lot: Any) -> str:
+def publish_listing(browser: Browser, **lot: Any) -> str:
     """Publish a listing and return its id."""
     price = {"minor": 0, "per_amount": 1, "currency": "EUR"}
     whole = {"side": "offer", "unit": "H87", "amount": 1, "price": price, **lot}
@@ -65,7 +67,7 @@ def listed(browser: Browser, **lot: Any) -> str:
     return found
 
 
-def seen(browser: Browser, lot: str) -> str:
+def wait_for_listing(browser: Browser, lot: str) -> str:
     """Wait until a listing has reached the browser's node, and return its path."""
     wait_for("the lot", lambda: lot in browser.get("/near").page)
     return f"/thing/{lot}"

@@ -14,7 +14,7 @@ from passby.node.lab.demo.local_cluster import LocalNode, free_ports
 
 
 @pytest.fixture(scope="module")
-def both(
+def browser_pair(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[tuple[Browser, Browser]]:
     """Yield browsers for Anna's and Bo's connected nodes.

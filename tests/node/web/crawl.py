@@ -22,9 +22,9 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from tests.node.features.neighbour_search.closed_server import closed_server
-from tests.node.web.asking import Answer, ask, entered
-from tests.node.web.every_state import fill, listed, lot, neighbours
-from tests.node.web.read_page import Field, Form, Page, examples, route, same_on
+from tests.node.web.every_state import listing_body, populate, publish_listings, unconnected_nodes
+from tests.node.web.http_client import PageResponse, http_request, open_sign_in_link
+from tests.node.web.read_page import Field, Form, Page, examples, matching_form, route
 
 from passby.node.home.pending_recovery_phrase import StoredRecoveryPhrase
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
@@ -75,7 +75,7 @@ def is_english(text: str) -> bool:
     return " " in said and text not in NOTED and ENGLISH.search(said) is not None
 
 
-class Visitor:
+class Crawler:
     """Crawls one node's web UI and records every problem.
 
     Args:
@@ -95,7 +95,9 @@ class Visitor:
         tried: set[tuple[str, ...]] | None = None,
     ) -> None:
         self.home, self._language, self._knows = home, language, knows
-        self._origin, self._cookie = entered(home.post("/v1/page", {"scope": scope})["link"])
+        self._origin, self._cookie = open_sign_in_link(
+            home.post("/v1/page", {"scope": scope})["link"]
+        )
         self.faults: list[str] = []
         self.pages: set[tuple[str, ...]] = set()
         """The route and state of each page that was opened."""
@@ -167,7 +169,7 @@ class Visitor:
         for _ in range(3):
             if answer.status not in {302, 303, 307}:
                 break
-            address = answer.goes_to
+            address = answer.location
             answer = self._ask(address)
         if not answer.page.lstrip().startswith(("<!doctype", "{#")):
             if answer.status != 200 and self._is_led_to(asked):
@@ -191,16 +193,18 @@ class Visitor:
         page = Page(found_on, self._ask(found_on).page)
         return address in {*page.links, *page.images}
 
-    def _ask(self, address: str, form: dict[str, str] | None = None, page: str = "/") -> Answer:
+    def _ask(
+        self, address: str, form: dict[str, str] | None = None, page: str = "/"
+    ) -> PageResponse:
         path = address.removeprefix(self._origin).partition("#")[0]
         method = "GET" if form is None else "POST"
         self.reached.add((method, route(method, path)))
         headers = {"Cookie": self._cookie, "Accept_Language": self._language}
         headers["Referer"] = self._origin + page
 
-        def answer() -> Answer | None:
+        def answer() -> PageResponse | None:
             with suppress(ConnectionError, HTTPException):  # the node is restarting
-                return ask(self._origin, path, form, **headers)
+                return http_request(self._origin, path, form, **headers)
             return None
 
         return wait_for("an answer", answer)
@@ -247,7 +251,7 @@ class Visitor:
                 refused = self._send(
                     new or old, dict.fromkeys({one.name for one in form.texts}, text)
                 )
-                new = same_on(Page(form.page, refused.page), form)
+                new = matching_form(Page(form.page, refused.page), form)
         # /hosting would open ports and contact a certificate authority. /road-map needs a file.
         if form.action in {"/hosting", "/road-map"}:
             return
@@ -266,8 +270,8 @@ class Visitor:
                 self._blame(
                     where, f"always refused: {answer.status} {said.alerts or said.said[-3:]}"
                 )
-            elif answer.goes_to and answer.goes_to not in waiting:
-                waiting.append(answer.goes_to)
+            elif answer.location and answer.location not in waiting:
+                waiting.append(answer.location)
             elif answer.status == 200 and new.page not in waiting:
                 waiting.append(new.page)  # answered in place, so the page may have new forms
             new = None
@@ -291,9 +295,9 @@ class Visitor:
 
     def _again(self, form: Form) -> Form | None:
         """Reload a form from its page. Return None if it is gone."""
-        return same_on(Page(form.page, self._ask(form.page).page), form)
+        return matching_form(Page(form.page, self._ask(form.page).page), form)
 
-    def _send(self, form: Form, typed: dict[str, str]) -> Answer:
+    def _send(self, form: Form, typed: dict[str, str]) -> PageResponse:
         """Submit a form, and record any server error, lost input or unexplained rejection."""
         fields: dict[str, str] = {}
         for one in form.fields:
@@ -333,7 +337,7 @@ def _counter_price(home: LocalNode, offer_id: str) -> str | None:
     return None
 
 
-def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
+def field_values(homes: list[LocalNode], folder: Path) -> Knows:
     """Return a source of values for fields without an example, such as pickup codes and towns."""
     vectors = json.loads((VECTORS / "statements.json").read_text())["sets"]
     seal = parse_statement(bytes.fromhex(vectors[1]["statements"][0]))
@@ -403,48 +407,48 @@ def everybody_knows(homes: list[LocalNode], folder: Path) -> Knows:
     return knows
 
 
-def new_home(folder: Path) -> list[Visitor]:
+def new_home(folder: Path) -> list[Crawler]:
     """Crawl a new node that has a damaged file and an unconfirmed recovery phrase."""
-    with neighbours(folder, "Cleo", "Anna") as homes:
-        visitor = Visitor(homes[0], "en", everybody_knows(homes, folder))
+    with unconnected_nodes(folder, "Cleo", "Anna") as homes:
+        visitor = Crawler(homes[0], "en", field_values(homes, folder))
         visitor.go()
     return [visitor]
 
 
-def full_homes(folder: Path, *, is_whole: bool = False) -> list[Visitor]:
+def full_homes(folder: Path, *, is_whole: bool = False) -> list[Crawler]:
     """Crawl nodes that have trades, offers and items in every state.
 
     Args:
         folder: where to create the data directories.
         is_whole: whether every node gets all the data and every crawler submits every form.
     """
-    with neighbours(folder, "Anna", "Bo", "Cleo") as homes:
-        fill(homes, folder, is_mutual=is_whole)
+    with unconnected_nodes(folder, "Anna", "Bo", "Cleo") as homes:
+        populate(homes, folder, is_mutual=is_whole)
         anna, bo, _ = homes
-        knows = everybody_knows(homes, folder)
+        knows = field_values(homes, folder)
         # Sessions with a limited scope go first, before any form has changed the node.
         visitors = [
-            Visitor(anna, "en", knows, scope="door"),
-            Visitor(anna, "de", knows, scope="look"),
+            Crawler(anna, "en", knows, scope="door"),
+            Crawler(anna, "de", knows, scope="look"),
         ]
         tried: set[tuple[str, ...]] = set()
         for home, language in ((anna, "en" if is_whole else "de"), (bo, "de")):
-            visitors.append(Visitor(home, language, knows, tried=None if is_whole else tried))
+            visitors.append(Crawler(home, language, knows, tried=None if is_whole else tried))
         for visitor in visitors:
             visitor.go()
     return [*visitors, _seller_with_one_bid(folder, tried)]
 
 
-def _seller_with_one_bid(folder: Path, tried: set[tuple[str, ...]]) -> Visitor:
+def _seller_with_one_bid(folder: Path, tried: set[tuple[str, ...]]) -> Crawler:
     """Submit the home page's "accept bid" form, which appears only if a bid is the only task."""
-    with neighbours(folder, "Dora", "Emil") as homes:
+    with unconnected_nodes(folder, "Dora", "Emil") as homes:
         seller, buyer = homes
         buyer.post("/v1/join", {"address": seller.get("/v1/invite")["link"]})
-        (clock,) = listed(seller, lot("Wecker"))
+        (clock,) = publish_listings(seller, listing_body("Wecker"))
         buyer.wait_for_offer(clock)
         buyer.post("/v1/bids", {"lot": clock, "amount": 1, "total_minor": 150})
         wait_for("the bid", lambda: seller.get("/v1/quotes")["bids"])
-        visitor = Visitor(seller, "de", everybody_knows(homes, folder), tried=tried)
+        visitor = Crawler(seller, "de", field_values(homes, folder), tried=tried)
         visitor.send_form("/", "/thing/{id}/agree")
     return visitor
 

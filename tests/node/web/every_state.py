@@ -52,12 +52,12 @@ STORIES: Final = (
 """Trades in every state. Item names are German, so any English on a page comes from the app."""
 
 
-def lot(name: str, **more: Any) -> dict[str, Any]:
+def listing_body(name: str, **more: Any) -> dict[str, Any]:
     price = {"minor": 200, "per_amount": 1, "currency": "EUR"}
     return {"side": "offer", "name": name, "unit": "H87", "amount": 1, "price": price, **more}
 
 
-def listed(home: LocalNode, *lots: dict[str, Any]) -> list[str]:
+def publish_listings(home: LocalNode, *lots: dict[str, Any]) -> list[str]:
     """Publish listings and return their ids."""
     results = home.post("/v1/lots", {"lots": list(lots)})["results"]
     assert all("id" in one for one in results), results
@@ -68,9 +68,9 @@ def _seen(story: Story) -> list[dict[str, Any]]:
     return [{"deposit_minor": story.lot.get("deposit_minor")}]
 
 
-def trade(giver: LocalNode, taker: LocalNode) -> list[str]:
+def create_trades(giver: LocalNode, taker: LocalNode) -> list[str]:
     """Create a trade between two nodes for each scenario in `STORIES`, and return their ids."""
-    lots = listed(giver, *(lot(one.name, **one.lot) for one in STORIES))
+    lots = publish_listings(giver, *(listing_body(one.name, **one.lot) for one in STORIES))
     for one in lots:
         taker.wait_for_offer(one)
     trades = [
@@ -83,11 +83,11 @@ def trade(giver: LocalNode, taker: LocalNode) -> list[str]:
         for story, each in zip(STORIES, trades, strict=True):
             steps = story.steps.split()
             if number < len(steps):
-                do(giver, taker, each, steps[number])
+                take_step(giver, taker, each, steps[number])
     return trades
 
 
-def do(giver: LocalNode, taker: LocalNode, trade: str, step: str) -> None:
+def take_step(giver: LocalNode, taker: LocalNode, trade: str, step: str) -> None:
     """Take a trade step, retrying until the other party's previous step has arrived."""
     actor, other = (taker, giver) if step.startswith("<") else (giver, taker)
     step = step.removeprefix("<")
@@ -159,21 +159,21 @@ def add_sample_data(home: LocalNode, other: LocalNode, folder: Path) -> None:
     home.post("/v1/rules", {"words": "low"})
     falling = {"minor": 400, "per_amount": 1, "currency": "EUR"}
     falling["knots"] = [[now_ms, 400], [now_ms + DAY_MS, 100]]  # type: ignore[assignment]
-    lots = listed(
+    lots = publish_listings(
         home,
-        lot("Fahrrad", thing=entry),
-        lot("Kuchen", price=falling, until_ms=now_ms + DAY_MS),
-        lot("Bremsflüssigkeit", unit="MLT", amount=946, category="fluids/brake-fluid"),
-        lot("Bohrer"),
-        lot("Pinsel"),
-        lot("Farbe"),
-        lot("Geige", side="request"),
-        lot("Wecker"),
+        listing_body("Fahrrad", thing=entry),
+        listing_body("Kuchen", price=falling, until_ms=now_ms + DAY_MS),
+        listing_body("Bremsflüssigkeit", unit="MLT", amount=946, category="fluids/brake-fluid"),
+        listing_body("Bohrer"),
+        listing_body("Pinsel"),
+        listing_body("Farbe"),
+        listing_body("Geige", side="request"),
+        listing_body("Wecker"),
     )
     home.post(f"/v1/lots/{lots[3]}/pause")
     home.post(f"/v1/lots/{lots[4]}/close")
     home.post(f"/v1/lots/{lots[2]}/share", {"on": True})
-    home.post("/v1/wishes", {"lot": lot("Trommel", side="request")})
+    home.post("/v1/wishes", {"lot": listing_body("Trommel", side="request")})
     for one in lots[5:]:
         wait_for(
             "the lot",
@@ -186,7 +186,7 @@ def add_sample_data(home: LocalNode, other: LocalNode, folder: Path) -> None:
     other.post("/v1/flags", {"lot": lots[5], "why": "unsafe", "text": "Rostig"})
     other.post("/v1/bids", {"lot": lots[7], "amount": 1, "total_minor": 150})
     other.post("/v1/questions", {"lot": lots[7], "text": "Blau?"})
-    (violin,) = listed(other, lot("Geige"))
+    (violin,) = publish_listings(other, listing_body("Geige"))
     wait_for("the recall", lambda: home.get("/v1/maker-notices")["notices"])
     wait_for("what a rule proposes", lambda: home.get("/v1/drafts")["drafts"])
     answer = {"about": lots[6], "lot": violin, "total_minor": 100, "amount": 1}
@@ -202,24 +202,24 @@ def _add_route(driver: LocalNode) -> str:
     return str(driver.post("/v1/routes", daily)["id"])
 
 
-def commute(driver: LocalNode, seller: LocalNode) -> None:
+def add_commute(driver: LocalNode, seller: LocalNode) -> None:
     """Give `driver` a route that passes two offers that match a saved search."""
     _add_route(driver)
-    driver.post("/v1/wishes", {"lot": lot("Schaufel", side="request")})
-    listed(seller, lot("Schaufel"), lot("Schaufel", amount=2))
+    driver.post("/v1/wishes", {"lot": listing_body("Schaufel", side="request")})
+    publish_listings(seller, listing_body("Schaufel"), listing_body("Schaufel", amount=2))
     wait_for("the pickups", lambda: driver.get("/v1/pickups")["pickups"][1:])
 
 
 def _pass_by(driver: LocalNode, seller: LocalNode) -> None:
     """Publish a request along a route, so that `seller` is notified and can send a price."""
-    listed(seller, lot("Harke", amount=5))
-    request = lot("Harke", side="request", text="Unterwegs")
+    publish_listings(seller, listing_body("Harke", amount=5))
+    request = listing_body("Harke", side="request", text="Unterwegs")
     driver.post(f"/v1/routes/{_add_route(driver)}/publish", {"lot": request})
 
 
 @contextmanager
-def neighbours(folder: Path, *names: str) -> Iterator[list[LocalNode]]:
-    """Run unconnected nodes for the duration of the block. `fill` expects Anna, Bo and Cleo."""
+def unconnected_nodes(folder: Path, *names: str) -> Iterator[list[LocalNode]]:
+    """Run unconnected nodes for the duration of the block. `populate` expects Anna, Bo and Cleo."""
     now_ms = time.time_ns() // 1_000_000
     with ExitStack() as ends:
         homes = []
@@ -246,7 +246,7 @@ def neighbours(folder: Path, *names: str) -> Iterator[list[LocalNode]]:
         yield homes
 
 
-def fill(homes: list[LocalNode], folder: Path, *, is_mutual: bool = False) -> None:
+def populate(homes: list[LocalNode], folder: Path, *, is_mutual: bool = False) -> None:
     """Connect the nodes and fill them with the data of long-time users.
 
     Args:
@@ -259,14 +259,16 @@ def fill(homes: list[LocalNode], folder: Path, *, is_mutual: bool = False) -> No
         home.post("/v1/join", {"address": anna.get("/v1/invite")["link"]})
     wait_for("all", lambda: all(one.get("/v1/status")["chains"] == 3 for one in homes))
     for giver, taker in ((anna, bo), (bo, anna))[: 1 + is_mutual]:
-        trade(giver, taker)
+        create_trades(giver, taker)
         add_sample_data(giver, taker, folder)
-    commute(anna, bo)
+    add_commute(anna, bo)
     _pass_by(cleo, bo)
-    (room,) = listed(cleo, lot("Korb am Rad", category="carriage", carry_to=CELL))
-    (paint,) = listed(anna, lot("Tapete"))
-    (book,) = listed(bo, lot("Atlas"))
-    (globe,) = listed(anna, lot("Globus"))
+    (room,) = publish_listings(
+        cleo, listing_body("Korb am Rad", category="carriage", carry_to=CELL)
+    )
+    (paint,) = publish_listings(anna, listing_body("Tapete"))
+    (book,) = publish_listings(bo, listing_body("Atlas"))
+    (globe,) = publish_listings(anna, listing_body("Globus"))
     for one in (room, paint, globe):
         bo.wait_for_offer(one)
     cleo.wait_for_offer(paint)

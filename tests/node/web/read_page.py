@@ -160,7 +160,7 @@ def route(method: str, address: str) -> str:
     return next((known for way, known, one in ROUTES if way == method and one.fullmatch(path)), "")
 
 
-def same_on(page: Page, form: Form) -> Form | None:
+def matching_form(page: Page, form: Form) -> Form | None:
     """Return the matching form on a page, or None if it is not there."""
     known = (form.key, form.action, form.button)
     return next((one for one in page.forms if (one.key, one.action, one.button) == known), None)

@@ -16,9 +16,9 @@ def accepted(browser: Browser) -> list[str]:
 
 
 def test_pages_list_a_form_token_only_after_a_successful_submit_in_the_same_session(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, token = both[0], "0123456789abcdef"
+    anna, token = browser_pair[0], "0123456789abcdef"
     assert submit(anna, name="Kettle", once=token).status == 422
     assert accepted(anna) == []
     assert submit(anna, name="Kettle", price="3", once=token).status == 303

@@ -9,9 +9,9 @@ pytestmark = pytest.mark.e2e
 
 
 def test_pages_explain_how_to_sign_in_again_before_and_after_signing_out(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    phone = Browser(both[0].home)
+    phone = Browser(browser_pair[0].home)
     assert "Settings → Connect a phone" in phone.read("/sign-out")
     phone.post("/sign-out")
     signed_out = phone.get("/")
@@ -20,6 +20,6 @@ def test_pages_explain_how_to_sign_in_again_before_and_after_signing_out(
 
 
 def test_the_invite_page_links_to_guest_hosting_for_neighbours_with_only_a_phone(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    assert '<a href="/hosting">Neighbour only has a phone?' in both[0].get("/invite").page
+    assert '<a href="/hosting">Neighbour only has a phone?' in browser_pair[0].get("/invite").page

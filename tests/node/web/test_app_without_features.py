@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.web.browsers import Browser, listed
+from tests.node.web.browsers import Browser, publish_listing
 from tests.node.web.pages.test_trade import _agreed, _handed_over
 from tests.node.web.read_page import Page, route
 
@@ -26,8 +26,8 @@ def _pages(browser: Browser) -> int:
             continue
         opened.add(kind)
         answer = browser.get(address)
-        if answer.goes_to:
-            waiting.append(answer.goes_to)
+        if answer.location:
+            waiting.append(answer.location)
             continue
         assert answer.status == 200, address
         page = Page(address, answer.page)
@@ -37,12 +37,12 @@ def _pages(browser: Browser) -> int:
 
 
 def test_without_any_feature_nodes_trade_and_show_their_pages(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     with pytest.raises(LocalError):
         anna.home.get("/v1/things")
-    trade = _agreed(anna, bo, listed(anna, name="Rocking horse"))
+    trade = _agreed(anna, bo, publish_listing(anna, name="Rocking horse"))
     _handed_over(anna, bo, trade)
     bo.home.wait_for_state(trade.rpartition("/")[2], "SETTLED")
     assert min(_pages(anna), _pages(bo)) > 12

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import trio
 from starlette.responses import Response
-from tests.node.web.own_certificate import write_certificate
+from tests.node.web.self_signed_certificate import write_certificate
 
 from passby.node.features.guest_hosting._tunnel.dispatch import Dispatcher
 from passby.node.home.tls_certificate import WebCertificate

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.web.browsers import Browser, listed
+from tests.node.web.browsers import Browser, publish_listing
 
 from passby.node.lab.demo.local_cluster import wait_for
 
@@ -11,11 +11,11 @@ pytestmark = pytest.mark.e2e
 
 
 def test_listings_beyond_the_radius_appear_under_further_away_and_match_wider_alerts(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
-    listed(anna, name="Microwave", lat=52.317, lon=4.884)
-    listed(anna, name="Ladder", side="request", lat=52.317, lon=4.884)
+    anna, bo = browser_pair
+    publish_listing(anna, name="Microwave", lat=52.317, lon=4.884)
+    publish_listing(anna, name="Ladder", side="request", lat=52.317, lon=4.884)
     wait_for("the listings", lambda: "Ladder" in bo.read("/near"))
     for path, name in (
         ("/", "Microwave"),
@@ -40,7 +40,7 @@ def test_listings_beyond_the_radius_appear_under_further_away_and_match_wider_al
     (request,) = bo.home.get("/v1/book?side=request&own=true")["lots"]
     assert request["radius_m"] == 10_000
 
-    listed(anna, name="Kettle")
+    publish_listing(anna, name="Kettle")
     wait_for("the kettle", lambda: "Kettle" in bo.read("/"))
     nearby, _heading, further = bo.read("/").partition("Further away")
     assert ("Kettle" in nearby, "Kettle" in further, "Ladder" in further) == (True, False, True)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.web.browsers import Browser, listed, seen
+from tests.node.web.browsers import Browser, publish_listing, wait_for_listing
 
 from passby.geo.lexicon.classify import listed_categories, listed_text, shipped_names
 from passby.geo.lexicon.name_index import read_lines
@@ -60,18 +60,22 @@ def test_districts_rank_before_postcodes_and_town_wide_postcodes_are_omitted() -
 
 
 @pytest.mark.e2e
-def test_with_us_units_the_amount_is_asked_for_in_pounds(both: tuple[Browser, Browser]) -> None:
-    anna, bo = both
+def test_with_us_units_the_amount_is_asked_for_in_pounds(
+    browser_pair: tuple[Browser, Browser],
+) -> None:
+    anna, bo = browser_pair
     for key, value in (("country", "US"), ("measure", "us")):
         bo.home.post("/v1/settings", {"key": key, "value": value})
     per_lb = {"minor": 200, "per_amount": 454, "currency": "USD", "sold_in": "LBR"}
-    hay = seen(bo, listed(anna, name="hay", unit="GRM", amount=45_359, price=per_lb))
+    hay = wait_for_listing(
+        bo, publish_listing(anna, name="hay", unit="GRM", amount=45_359, price=per_lb)
+    )
     assert "$2 / lb" in bo.read(hay)
     assert 'max="100" step="any" value="1"' in bo.get(hay).page
     for typed in ("100.5", "", "1e1"):
         assert bo.post(f"{hay}/ask", customary="LBR", amount=typed).status == 422
-    assert "10 lb · $20" in bo.read(bo.post(f"{hay}/ask", customary="LBR", amount="10").goes_to)
+    assert "10 lb · $20" in bo.read(bo.post(f"{hay}/ask", customary="LBR", amount="10").location)
 
-    plums = seen(bo, listed(anna, name="plums", unit="GRM", amount=5000))
-    trade = bo.post(f"{plums}/ask", customary="LBR", amount="11.02").goes_to.rpartition("/")[2]
+    plums = wait_for_listing(bo, publish_listing(anna, name="plums", unit="GRM", amount=5000))
+    trade = bo.post(f"{plums}/ask", customary="LBR", amount="11.02").location.rpartition("/")[2]
     assert bo.home.get(f"/v1/trades/{trade}")["legs"][0]["amount"] == 5000

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 import pytest
-from tests.node.web.browsers import Browser, listed, seen
+from tests.node.web.browsers import Browser, publish_listing, wait_for_listing
 
 from passby.node.home.atomic_files import PrivateFile
 
@@ -14,10 +14,12 @@ pytestmark = pytest.mark.e2e
 DAY_MS = 24 * 3_600_000
 
 
-def test_old_notifications_and_those_acted_on_disappear(both: tuple[Browser, Browser]) -> None:
-    anna, bo = both
-    lot, now_ms = listed(anna, name="Roof rack"), time.time_ns() // 1_000_000
-    seen(bo, lot)
+def test_old_notifications_and_those_acted_on_disappear(
+    browser_pair: tuple[Browser, Browser],
+) -> None:
+    anna, bo = browser_pair
+    lot, now_ms = publish_listing(anna, name="Roof rack"), time.time_ns() // 1_000_000
+    wait_for_listing(bo, lot)
     notices = [
         {"id": "a1", "text": "Eight days old", "at_ms": now_ms - 8 * DAY_MS, "link": "/near"},
         {"id": "b2", "text": "Six days old", "at_ms": now_ms - 6 * DAY_MS, "link": "/near"},

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.web.browsers import Browser, listed
+from tests.node.web.browsers import Browser, publish_listing
 
 from passby.node.web import qr_code
 
@@ -11,13 +11,13 @@ pytestmark = pytest.mark.e2e
 
 
 def test_the_poster_lists_public_offers_and_has_a_reusable_invite_that_creates_no_vouch(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     assert "A marketplace for our neighbourhood" in anna.read("/sheet")
-    listed(anna, name="Sledge", lent_s=86_400)
-    anna.post(f"/thing/{listed(anna, name='Kayak')}/pause")
-    listed(anna, name="Oars", side="request")
+    publish_listing(anna, name="Sledge", lent_s=86_400)
+    anna.post(f"/thing/{publish_listing(anna, name='Kayak')}/pause")
+    publish_listing(anna, name="Oars", side="request")
     printed = anna.get("/sheet", where="second floor, left <b>").page
     assert "Sledge" in printed
     assert "Kayak" not in printed + anna.read("/sheet")

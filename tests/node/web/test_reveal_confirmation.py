@@ -9,8 +9,8 @@ from typing import Any, cast
 import pytest
 from tests.node.cli.neighbours import Capture, Neighbour
 from tests.node.cli.test_cli_two_devices import MACHINE, Three, three
-from tests.node.web.browsers import Browser, words
-from tests.node.web.every_state import do, listed, lot, neighbours
+from tests.node.web.browsers import Browser, page_text
+from tests.node.web.every_state import listing_body, publish_listings, take_step, unconnected_nodes
 from tests.polling import until
 from tests.shell import run_passby
 
@@ -26,18 +26,18 @@ WARNING = "would show everyone that you are the buyer"
 
 @pytest.fixture
 def nodes(tmp_path: Path) -> Iterator[list[LocalNode]]:
-    with neighbours(tmp_path, "Anna", "Ben", "Dora") as started:
+    with unconnected_nodes(tmp_path, "Anna", "Ben", "Dora") as started:
         for node in started[1:]:
             node.post("/v1/join", {"address": started[0].get("/v1/invite")["link"]})
         yield started
 
 
 def _settled(seller: LocalNode, buyer: LocalNode, name: str) -> str:
-    (offer,) = listed(seller, lot(name))
+    (offer,) = publish_listings(seller, listing_body(name))
     buyer.wait_for_offer(offer)
     trade: str = buyer.post("/v1/trades", {"lot": offer})["id"]
     for step in ("accept", "handover", "<receive", "paid"):
-        do(seller, buyer, trade, step)
+        take_step(seller, buyer, trade, step)
     buyer.wait_for_state(trade, "SETTLED")
     return trade
 
@@ -50,15 +50,15 @@ def test_a_review_reveals_a_private_buyer_only_if_the_reviewer_opts_in(
     seller_key, buyer_key = (node.get("/v1/id")["author"] for node in (seller, buyer))
     trade = _settled(seller, buyer, "Apples")
     form = buyers.get(f"/trade/{trade}")
-    assert "Show my name" in words(form)
+    assert "Show my name" in page_text(form)
     assert 'name="reveal_buyer" value="1" aria' in form.page
     assert buyers.post(f"/trade/{trade}/rate", stars="2", text="Bruised").status == 303
 
     wait_for("the review", lambda: "Bruised" in others.read(f"/person/{seller_key}"))
     chain = bystander.get("/v1/reviews", author="Anna")["reviews"][0]["author"]
     profile = others.get(f"/person/{seller_key}")
-    assert "Private buyer" in words(profile)
-    assert "the buyer’s name isn’t shown" in words(profile)
+    assert "Private buyer" in page_text(profile)
+    assert "the buyer’s name isn’t shown" in page_text(profile)
     assert chain[:16] not in profile.page
     assert buyer_key[:16] not in profile.page
     for browser in (others, sellers, Browser(bystander, "look")):
@@ -77,7 +77,7 @@ def test_a_review_reveals_a_private_buyer_only_if_the_reviewer_opts_in(
     assert (refused.returncode, "bought this from you" in refused.stderr) == (2, True)
     complaint = {"stars": "1", "text": "Rude", "reveal_buyer": "1"}
     question = sellers.post(f"/trade/{trade}/rate", **complaint)
-    assert "Everyone will see that Ben bought this from you" in words(question)
+    assert "Everyone will see that Ben bought this from you" in page_text(question)
     assert seller.get(f"/v1/trades/{trade}")["buyer_privacy"] == "private"
     assert sellers.post(f"/trade/{trade}/rate", **complaint, reveal_confirmed="1").status == 303
     wait_for("the complaint", lambda: "Rude" in others.read(f"/person/{buyer_key}"))
@@ -109,9 +109,9 @@ def test_a_replacement_device_warns_before_signing_steps_that_reveal_the_buyer(
     three: Three, capsys: Capture, tmp_path: Path
 ) -> None:
     laptop, phone, ben = three
-    offer = ben.says(capsys, *MACHINE)["id"]
+    offer = ben.run_json(capsys, *MACHINE)["id"]
     until(lambda: laptop.code("book", offer) == 0)
-    trade = laptop.says(capsys, "propose", offer)["id"]
+    trade = laptop.run_json(capsys, "propose", offer)["id"]
     path = f"/v1/trades/{trade}"
     until(lambda: ben.code("accept", trade) == 0)
     code = until(lambda: laptop.get(path)["code"])
@@ -119,28 +119,28 @@ def test_a_replacement_device_warns_before_signing_steps_that_reveal_the_buyer(
     until(lambda: phone.code("trade", "show", trade) == 0 and phone.get(path)["role"] == "taker")
     lost = laptop.get("/v1/id")["author"]
     laptop.down()
-    phone.says(capsys, "device", "seal", lost, "--words-file", str(tmp_path / "phone.words"))
+    phone.run_json(capsys, "device", "seal", lost, "--words-file", str(tmp_path / "phone.words"))
     until(lambda: phone.get(path)["buyer_privacy"] == "no_trade_key")
     until(lambda: phone.get(path)["legs"][0]["handed_over"])
 
-    assert WARNING in phone.refuses(capsys, 4, "receive", trade, "--yes")
-    assert WARNING in phone.refuses(capsys, 4, "trade", "rate", trade, "5")
+    assert WARNING in phone.run_failing(capsys, 4, "receive", trade, "--yes")
+    assert WARNING in phone.run_failing(capsys, 4, "trade", "rate", trade, "5")
     browser = Browser(cast("LocalNode", _Poster(phone)))
-    assert WARNING in words(browser.post(f"/trade/{trade}/received"))
-    assert WARNING in words(browser.post(f"/trade/{trade}/rate", stars="5"))
+    assert WARNING in page_text(browser.post(f"/trade/{trade}/received"))
+    assert WARNING in page_text(browser.post(f"/trade/{trade}/rate", stars="5"))
     assert not phone.get(path)["legs"][0]["received"]
     assert phone.get(path)["kept_rating"] is None
 
     assert browser.post(f"/trade/{trade}/received", reveal_confirmed="1").status == 303
-    phone.says(capsys, "trade", "rate", trade, "5", "--show-name")
+    phone.run_json(capsys, "trade", "rate", trade, "5", "--show-name")
     until(lambda: ben.get(path)["legs"][0]["received"])
-    ben.says(capsys, "receive", trade, "--money")
+    ben.run_json(capsys, "receive", trade, "--money")
     until(lambda: ben.get("/v1/reviews")["total"] == 1)
     assert not ben.get("/v1/reviews")["reviews"][0]["name_hidden"]
 
-    ben.says(capsys, "trade", "rate", trade, "4")
+    ben.run_json(capsys, "trade", "rate", trade, "4")
     until(lambda: phone.get("/v1/reviews")["total"] == 1)
     reply = ["neighbour", "reviews", "--reply", trade, "Thanks"]
-    assert WARNING in phone.refuses(capsys, 4, *reply)
-    assert WARNING in words(browser.post("/profile/reply", trade=trade, text="Thanks"))
-    assert phone.says(capsys, *reply, "--show-name")["reply"]["text"] == "Thanks"
+    assert WARNING in phone.run_failing(capsys, 4, *reply)
+    assert WARNING in page_text(browser.post("/profile/reply", trade=trade, text="Thanks"))
+    assert phone.run_json(capsys, *reply, "--show-name")["reply"]["text"] == "Thanks"

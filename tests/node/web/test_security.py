@@ -12,7 +12,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
-from tests.node.web.asking import ask, entered
+from tests.node.web.http_client import http_request, open_sign_in_link
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.home.browser_sessions import LINK_VALID_MS, PASS_VALID_MS, BrowserSessions
@@ -42,7 +42,7 @@ def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalNode]:
 
 @pytest.fixture(scope="module")
 def owner(anna: LocalNode) -> tuple[str, str]:
-    return entered(anna.post("/v1/page")["link"])
+    return open_sign_in_link(anna.post("/v1/page")["link"])
 
 
 @pytest.mark.e2e
@@ -50,9 +50,9 @@ def test_requests_without_a_valid_session_get_401(owner: tuple[str, str]) -> Non
     origin, cookie = owner
     name = cookie.partition("=")[0]
     for path in ("/", "/node", "/node/copy", "/invite", "/live", "/missed", "/houses/00.svg"):
-        assert ask(origin, path).status == 401
-        assert ask(origin, path, Cookie=f"{name}=wrong").status == 401
-    assert ask(origin, "/node/again", {}).status == 401
+        assert http_request(origin, path).status == 401
+        assert http_request(origin, path, Cookie=f"{name}=wrong").status == 401
+    assert http_request(origin, "/node/again", {}).status == 401
 
 
 @pytest.mark.e2e
@@ -64,15 +64,15 @@ def test_a_sign_in_link_works_once_and_link_previews_do_not_use_it_up(anna: Loca
     assert "Set-Cookie" not in called.getresponse().headers
     called.close()
     iphone = "Mozilla/5.0 (Macintosh) Safari/601.2.4 facebookexternalhit/1.1 Facebot Twitterbot/1.0"
-    assert ask(origin, f"/enter/{key}", User_Agent=iphone).cookie == ""
-    _, preview = entered(link)  # a chat app's link preview, which opens no page
-    _, cookie = entered(link)
-    assert ask(origin, "/", Cookie=preview).status == 401
-    assert ask(origin, "/", Cookie=cookie).status == 200
-    assert ask(origin, f"/enter/{key}").status == 401
+    assert http_request(origin, f"/enter/{key}", User_Agent=iphone).cookie == ""
+    _, preview = open_sign_in_link(link)  # a chat app's link preview, which opens no page
+    _, cookie = open_sign_in_link(link)
+    assert http_request(origin, "/", Cookie=preview).status == 401
+    assert http_request(origin, "/", Cookie=cookie).status == 200
+    assert http_request(origin, f"/enter/{key}").status == 401
     # A browser that already has a session keeps it.
     again = anna.post("/v1/page")["link"].removeprefix(origin)
-    assert ask(origin, again, Cookie=cookie).cookie == cookie
+    assert http_request(origin, again, Cookie=cookie).cookie == cookie
 
 
 @pytest.mark.e2e
@@ -88,10 +88,10 @@ def test_a_sign_in_link_opened_from_another_site_shows_an_intermediate_page_firs
 ) -> None:
     """The browser sends same-site cookies only with the request that follows from that page."""
     origin, _, key = anna.post("/v1/page")["link"].partition("/enter/")
-    first = ask(origin, f"/enter/{key}", None, **said)
+    first = http_request(origin, f"/enter/{key}", None, **said)
     assert (first.status, first.cookie) == (200, "")  # the follow-up request carries cookies
     assert 'href="?here"' in first.page
-    assert ask(origin, f"/enter/{key}?here", None, **said).goes_to == "/"
+    assert http_request(origin, f"/enter/{key}?here", None, **said).location == "/"
 
 
 def status_as_user(user: int, address: str, *headers: str) -> int:
@@ -123,7 +123,7 @@ def test_another_unix_user_cannot_use_a_session_cookie(
 @ONLY_ROOT
 def test_a_hosted_guests_session_is_not_bound_to_one_unix_user(anna: LocalNode) -> None:
     origin, _, key = anna.post("/v1/page")["link"].partition("/enter/")
-    cookie = ask(origin, f"/enter/{key}", Forwarded=BY_A_HOST).cookie
+    cookie = http_request(origin, f"/enter/{key}", Forwarded=BY_A_HOST).cookie
     for user in (0, 65534):
         said = f"Cookie: {cookie}", f"Forwarded: {BY_A_HOST}"
         assert status_as_user(user, f"{origin}/", *said) == 200
@@ -157,9 +157,9 @@ def test_sign_in_works_when_the_disk_is_full(tmp_path: Path) -> None:
 
 @pytest.mark.e2e
 def test_a_session_cookie_is_renewed_on_a_visit(anna: LocalNode) -> None:
-    origin, cookie = entered(anna.post("/v1/page")["link"])
-    assert ask(origin, "/", Cookie=cookie).cookie == cookie
-    assert ask(origin, "/", Cookie=cookie).cookie == ""  # the next renewal is in a month
+    origin, cookie = open_sign_in_link(anna.post("/v1/page")["link"])
+    assert http_request(origin, "/", Cookie=cookie).cookie == cookie
+    assert http_request(origin, "/", Cookie=cookie).cookie == ""  # the next renewal is in a month
 
 
 def test_a_session_expires_after_a_year_without_use(tmp_path: Path) -> None:
@@ -191,34 +191,34 @@ def test_a_session_expires_after_a_year_without_use(tmp_path: Path) -> None:
 def test_an_unknown_host_header_is_refused(owner: tuple[str, str]) -> None:
     origin, cookie = owner
     for host in ("else.test", "else.test:80", "127.0.0.1:1", ""):
-        assert ask(origin, "/", Cookie=cookie, Host=host).status in {400, 403}
+        assert http_request(origin, "/", Cookie=cookie, Host=host).status in {400, 403}
 
 
 @pytest.mark.e2e
 def test_a_cross_origin_form_is_refused(owner: tuple[str, str]) -> None:
     origin, cookie = owner
     for other in ("http://else.test", "null", "https://" + origin.removeprefix("http://")):
-        assert ask(origin, "/node/clock", {}, Cookie=cookie, Origin=other).status == 403
-    assert ask(origin, "/node/clock", {}, Cookie=cookie).status == 303
+        assert http_request(origin, "/node/clock", {}, Cookie=cookie, Origin=other).status == 403
+    assert http_request(origin, "/node/clock", {}, Cookie=cookie).status == 303
     for site in ("cross-site", "same-site"):  # the second is another port of this machine
         fetched = {"Cookie": cookie, "Sec_Fetch_Site": site}
-        assert ask(origin, "/", None, Sec_Fetch_Mode="no-cors", **fetched).status == 403
+        assert http_request(origin, "/", None, Sec_Fetch_Mode="no-cors", **fetched).status == 403
 
 
 @pytest.mark.e2e
 def test_a_pickup_only_session_is_limited_to_its_scope_and_can_be_revoked(anna: LocalNode) -> None:
     link = anna.post("/v1/page", {"scope": "door", "name": "Phone"})["link"]
-    origin, cookie = entered(link)
-    assert ask(origin, "/", Cookie=cookie).status == 200
+    origin, cookie = open_sign_in_link(link)
+    assert http_request(origin, "/", Cookie=cookie).status == 200
     for path in ("/node", "/node/copy", "/invite", "/invite/code.svg"):
-        assert ask(origin, path, Cookie=cookie).status == 403
+        assert http_request(origin, path, Cookie=cookie).status == 403
     for path in ("/offer", "/node", "/trade/00/yes", "/join"):
-        assert ask(origin, path, {}, Cookie=cookie).status == 403
-    assert ask(origin, "/trade/00/say", {"text": "hello"}, Cookie=cookie).status == 422
+        assert http_request(origin, path, {}, Cookie=cookie).status == 403
+    assert http_request(origin, "/trade/00/say", {"text": "hello"}, Cookie=cookie).status == 422
 
     (phone,) = [one for one in anna.get("/v1/passes")["passes"] if one["name"] == "Phone"]
     anna.post(f"/v1/passes/{phone['id']}/take-back")
-    assert ask(origin, "/", Cookie=cookie).status == 401
+    assert http_request(origin, "/", Cookie=cookie).status == 401
 
 
 def test_a_view_only_session_may_open_only_public_pages() -> None:
@@ -263,15 +263,15 @@ def test_the_people_and_settings_pages_open_and_their_forms_reject_invalid_input
     anna: LocalNode, owner: tuple[str, str]
 ) -> None:
     origin, cookie = owner
-    wrong = ask(origin, "/node", {"pay_to": "DE00 1234"}, Cookie=cookie)
+    wrong = http_request(origin, "/node", {"pay_to": "DE00 1234"}, Cookie=cookie)
     assert wrong.status == 422
     assert "DE00 1234" in wrong.page
     me = anna.get("/v1/id")["author"]
-    assert ask(origin, f"/person/{me}", Cookie=cookie).status == 200
-    assert ask(origin, f"/person/{me}/trust", {}, Cookie=cookie).status == 422
-    assert ask(origin, "/join", {"address": "nowhere"}, Cookie=cookie).status == 422
+    assert http_request(origin, f"/person/{me}", Cookie=cookie).status == 200
+    assert http_request(origin, f"/person/{me}/trust", {}, Cookie=cookie).status == 422
+    assert http_request(origin, "/join", {"address": "nowhere"}, Cookie=cookie).status == 422
     for path in ("/people", "/invite", "/node", "/node/phone", "/state", "/street"):
-        assert ask(origin, path, Cookie=cookie).status == 200
+        assert http_request(origin, path, Cookie=cookie).status == 200
 
 
 @pytest.mark.e2e
@@ -279,13 +279,13 @@ def test_community_node_mode_is_toggled_by_a_button(
     anna: LocalNode, owner: tuple[str, str]
 ) -> None:
     origin, cookie = owner
-    assert "Become a community node" in ask(origin, "/street", Cookie=cookie).page
-    assert ask(origin, "/street/serve", {"on": "yes"}, Cookie=cookie).goes_to == "/street"
+    assert "Become a community node" in http_request(origin, "/street", Cookie=cookie).page
+    assert http_request(origin, "/street/serve", {"on": "yes"}, Cookie=cookie).location == "/street"
     assert anna.get("/v1/street")["on"]
-    refused = ask(origin, "/street/take-down", {"lot": "00"}, Cookie=cookie)
+    refused = http_request(origin, "/street/take-down", {"lot": "00"}, Cookie=cookie)
     assert refused.status == 422
     assert "Enter a reason. It will be sent to the seller." in refused.page
-    assert ask(origin, "/street/serve", {"on": "no"}, Cookie=cookie).goes_to == "/street"
+    assert http_request(origin, "/street/serve", {"on": "no"}, Cookie=cookie).location == "/street"
     assert not anna.get("/v1/street")["on"]
 
 
@@ -294,9 +294,9 @@ def test_a_used_sign_in_link_redirects_a_signed_in_browser_to_the_home_page(
     anna: LocalNode,
 ) -> None:
     link = anna.post("/v1/page")["link"]
-    origin, cookie = entered(link)
-    again = ask(origin, link.removeprefix(origin), Cookie=cookie)
-    assert (again.status, again.goes_to) == (303, "/")
+    origin, cookie = open_sign_in_link(link)
+    again = http_request(origin, link.removeprefix(origin), Cookie=cookie)
+    assert (again.status, again.location) == (303, "/")
 
 
 @pytest.mark.slow

@@ -17,9 +17,9 @@ from urllib.parse import urlencode
 import msgspec
 import pytest
 from tests.node.features.push.push_service import PushedBrowser, PushService, push_service
-from tests.node.web.asking import ask
 from tests.node.web.browsers import CELL
-from tests.node.web.own_certificate import write_certificate
+from tests.node.web.http_client import http_request
+from tests.node.web.self_signed_certificate import write_certificate
 from tests.shell import run_passby
 
 from passby.node.api.client import Client
@@ -139,7 +139,7 @@ def test_a_phone_gets_full_access_over_https_with_a_secure_cookie(
     assert phone.ask("/node/clock", b"", Cookie=held, Origin=plain)[0] == 403
     assert phone.ask("/node", Cookie=held, Host="else.test")[0] == 403
     with pytest.raises((OSError, HTTPException)):  # plain HTTP is not served
-        ask(f"http://127.0.0.1:{port}", "/node", Cookie=held)
+        http_request(f"http://127.0.0.1:{port}", "/node", Cookie=held)
     assert phone.ask("/node", Cookie=held)[0] == 200
 
 

@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 
 import pytest
 from tests.node.web.browsers import CELL
-from tests.node.web.own_certificate import write_certificate
+from tests.node.web.self_signed_certificate import write_certificate
 
 from passby.node.clock import machine_clock
 from passby.node.home.config import with_value

@@ -7,8 +7,8 @@ from http.client import HTTPConnection
 from typing import Final
 
 import pytest
-from tests.node.web.asking import ask, entered
-from tests.node.web.browsers import Browser, listed, seen, words
+from tests.node.web.browsers import Browser, page_text, publish_listing, wait_for_listing
+from tests.node.web.http_client import http_request, open_sign_in_link
 
 from passby.node.feature import features
 from passby.node.home.browser_sessions import Scope
@@ -33,13 +33,17 @@ SEEN_BY: Final[dict[str, tuple[Scope, ...]]] = {
 
 
 @pytest.fixture(scope="module")
-def ids(both: tuple[Browser, Browser]) -> dict[str, list[str]]:
+def ids(browser_pair: tuple[Browser, Browser]) -> dict[str, list[str]]:
     """Create the data listed in `SEEN_BY`, and return its ids by the URL prefix that takes them."""
-    anna, bo = both
-    lots = [listed(bo, name="Ladder"), listed(bo, name="Violin"), listed(anna, name="Kite")]
+    anna, bo = browser_pair
+    lots = [
+        publish_listing(bo, name="Ladder"),
+        publish_listing(bo, name="Violin"),
+        publish_listing(anna, name="Kite"),
+    ]
     for lot in lots[:2]:
-        seen(anna, lot)
-    wanted = listed(anna, side="request", name="Violin")
+        wait_for_listing(anna, lot)
+    wanted = publish_listing(anna, side="request", name="Violin")
     wait_for("the request", lambda: wanted in bo.get("/near").page)
     bo.home.post("/v1/quotes", {"about": wanted, "lot": lots[1], "total_minor": 7777, "amount": 1})
     trade = anna.home.post("/v1/trades", {"lot": lots[0]})["id"]
@@ -64,7 +68,7 @@ def ids(both: tuple[Browser, Browser]) -> dict[str, list[str]]:
         "trade": [trade],
         "messages": [one["id"] for one in anna.home.get("/v1/threads")["threads"]],
         "at-home": [kept["id"]],
-        "person": [home.home.get("/v1/id")["author"] for home in both],
+        "person": [home.home.get("/v1/id")["author"] for home in browser_pair],
     }
 
 
@@ -79,14 +83,14 @@ def addresses(path: str, ids: dict[str, list[str]]) -> list[str]:
 @pytest.mark.e2e
 @pytest.mark.parametrize("scope", ["look", "door", "whole"])
 def test_each_session_scope_can_access_exactly_what_the_permissions_table_allows(
-    both: tuple[Browser, Browser], ids: dict[str, list[str]], scope: Scope
+    browser_pair: tuple[Browser, Browser], ids: dict[str, list[str]], scope: Scope
 ) -> None:
-    browser, read = Browser(both[0].home, scope), ""
+    browser, read = Browser(browser_pair[0].home, scope), ""
     for method, path, _ in PATHS:
         for address in addresses(path, ids):
             if method == "GET" and path != "/node/copy":
                 answer = browser.get(address)
-                read += words(answer)
+                read += page_text(answer)
             elif scope != "whole" and path != "/sign-out":
                 answer = browser.post(address)
             else:
@@ -105,14 +109,19 @@ def test_each_session_scope_can_access_exactly_what_the_permissions_table_allows
 
 @pytest.mark.e2e
 def test_a_pickup_only_session_sees_the_list_of_trades(
-    both: tuple[Browser, Browser], ids: dict[str, list[str]]
+    browser_pair: tuple[Browser, Browser], ids: dict[str, list[str]]
 ) -> None:
-    assert ids["trade"][0] in Browser(both[0].home, "door").get("/trades").page
+    assert ids["trade"][0] in Browser(browser_pair[0].home, "door").get("/trades").page
 
 
 @pytest.mark.e2e
-def test_a_session_gets_live_updates_only_for_its_scope(both: tuple[Browser, Browser]) -> None:
-    heard = {scope: ask_missed(Browser(both[0].home, scope)) for scope in ("look", "door", "whole")}
+def test_a_session_gets_live_updates_only_for_its_scope(
+    browser_pair: tuple[Browser, Browser],
+) -> None:
+    heard = {
+        scope: ask_missed(Browser(browser_pair[0].home, scope))
+        for scope in ("look", "door", "whole")
+    }
     assert heard["look"] == {"neighbours", "offers"}
     assert heard["door"] == heard["look"] | {"messages", "news", "trades"}
     assert heard["whole"] == heard["door"] | {"things"}
@@ -125,12 +134,12 @@ def ask_missed(browser: Browser) -> set[str]:
 
 @pytest.mark.e2e
 def test_the_event_stream_ends_when_its_session_is_revoked(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    home = both[0].home
+    home = browser_pair[0].home
     link = home.post("/v1/page", {"scope": "door", "name": "Lost phone"})["link"]
-    origin, cookie = entered(link)
-    assert ask(origin, "/", Cookie=cookie).status == 200
+    origin, cookie = open_sign_in_link(link)
+    assert http_request(origin, "/", Cookie=cookie).status == 200
     called = HTTPConnection(origin.removeprefix("http://"), timeout=60)
     called.request("GET", "/live", headers={"Cookie": cookie})
     stream = called.getresponse()
@@ -166,14 +175,14 @@ def test_a_remote_session_can_trade_but_cannot_access_keys_devices_or_settings()
 
 @pytest.mark.e2e
 def test_a_pickup_only_session_can_open_a_listing_from_an_on_your_way_notification(
-    both: tuple[Browser, Browser], ids: dict[str, list[str]]
+    browser_pair: tuple[Browser, Browser], ids: dict[str, list[str]]
 ) -> None:
-    home = both[0].home
+    home = browser_pair[0].home
     notices = wait_for(
         "the notification",
         lambda: [notice for notice in home.get("/v1/news")["notices"] if notice["kind"] == "route"],
     )
     phone = Browser(home, "door")
-    target = phone.get(f"/news/{notices[0]['id']}").goes_to
+    target = phone.get(f"/news/{notices[0]['id']}").location
     assert target == f"/thing/{ids['thing'][1]}"
     assert phone.get(target).status == 200

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from tests.node.web.asking import ask, entered
+from tests.node.web.http_client import http_request, open_sign_in_link
 from tests.shell import run_passby
 
 from passby.node.home.data_directory import Home
@@ -53,20 +53,22 @@ def test_completing_setup_creates_a_data_directory_and_opens_the_home_page(home:
         assert start.stdout
         found = re.search(r"http://\S+", start.stdout.readline())
         assert found
-        origin, cookie = entered(found[0])
-        assert ask(origin, "/").status == 401
-        twice = ask(origin, found[0].removeprefix(origin), Cookie=cookie)
-        assert (twice.status, twice.goes_to) == (303, "/")
-        page = ask(origin, "/", Cookie=cookie).page
+        origin, cookie = open_sign_in_link(found[0])
+        assert http_request(origin, "/").status == 401
+        twice = http_request(origin, found[0].removeprefix(origin), Cookie=cookie)
+        assert (twice.status, twice.location) == (303, "/")
+        page = http_request(origin, "/", Cookie=cookie).page
         words = re.findall(r"<li>([a-z]+)</li>", page)
         assert len(words) == 24
         assert "Neighbours still see the seller, item, asking price" in page
 
         form = {"name": "Marta", "place": "Neustadt", "written": "on"}
-        assert ask(origin, "/", form, Cookie=cookie, Origin="http://else.test").status == 403
-        assert ask(origin, "/", form, Cookie=cookie, Host="else.test").status == 403
-        assert ask(origin, "/", form).status == 401
-        unclear = ask(origin, "/", form, Cookie=cookie)
+        assert (
+            http_request(origin, "/", form, Cookie=cookie, Origin="http://else.test").status == 403
+        )
+        assert http_request(origin, "/", form, Cookie=cookie, Host="else.test").status == 403
+        assert http_request(origin, "/", form).status == 401
+        unclear = http_request(origin, "/", form, Cookie=cookie)
         assert unclear.status == 422
         assert "Neustadt an der Weinstra" in unclear.page
         assert words == re.findall(r"<li>([a-z]+)</li>", unclear.page)
@@ -75,13 +77,15 @@ def test_completing_setup_creates_a_data_directory_and_opens_the_home_page(home:
         form["place"] = "Haarlem"
         # After a double tap only the second response is shown, so both must sign the user in.
         with ThreadPoolExecutor() as taps:
-            done, again = taps.map(lambda _: ask(origin, "/", form, Cookie=cookie), range(2))
+            done, again = taps.map(
+                lambda _: http_request(origin, "/", form, Cookie=cookie), range(2)
+            )
         assert (done.status, again.status) == (200, 200)
         assert done.cookie == again.cookie
         # The port is handed to the node, and requests made meanwhile wait for it.
         start.communicate()
     assert start.returncode == 0
-    first = ask(origin, "/", Cookie=done.cookie)
+    first = http_request(origin, "/", Cookie=done.cookie)
     assert first.status == 200
     assert "Marta" in first.page
     assert "Got an invite link?" in first.page
@@ -89,9 +93,9 @@ def test_completing_setup_creates_a_data_directory_and_opens_the_home_page(home:
     assert Home.open(home).config().country == "NL"
     assert not Home.open(home).config().public_discovery, "a form without an answer means no"
     assert 'class="main" href="/offer"' in first.page
-    offer = ask(origin, "/offer", {"what": "a garden chair"}, Cookie=done.cookie)
+    offer = http_request(origin, "/offer", {"what": "a garden chair"}, Cookie=done.cookie)
     assert offer.status == 303
-    assert 'class="main" href="/invite"' in ask(origin, "/", Cookie=done.cookie).page
+    assert 'class="main" href="/invite"' in http_request(origin, "/", Cookie=done.cookie).page
 
 
 def test_a_second_start_during_setup_shows_the_same_recovery_phrase(home: Path) -> None:
@@ -99,8 +103,10 @@ def test_a_second_start_during_setup_shows_the_same_recovery_phrase(home: Path) 
         assert start.stdout
         found = re.search(r"http://\S+", start.stdout.readline())
         assert found
-        origin, cookie = entered(found[0])
-        return origin, re.findall(r"<li>([a-z]+)</li>", ask(origin, "/", Cookie=cookie).page)
+        origin, cookie = open_sign_in_link(found[0])
+        return origin, re.findall(
+            r"<li>([a-z]+)</li>", http_request(origin, "/", Cookie=cookie).page
+        )
 
     with passby(home, "start", *_HERE) as first:
         shown = shown_by(first)
@@ -121,30 +127,30 @@ def test_a_deferred_recovery_phrase_is_stored_until_two_words_are_confirmed(home
         assert start.stdout
         found = re.search(r"http://\S+", start.stdout.readline())
         assert found
-        origin, cookie = entered(found[0])
-        words = re.findall(r"<li>([a-z]+)</li>", ask(origin, "/", Cookie=cookie).page)
+        origin, cookie = open_sign_in_link(found[0])
+        words = re.findall(r"<li>([a-z]+)</li>", http_request(origin, "/", Cookie=cookie).page)
         form = {"name": "Marta", "place": "Haarlem", "written": "later"}
-        cookie = ask(origin, "/", form, Cookie=cookie).cookie
+        cookie = http_request(origin, "/", form, Cookie=cookie).cookie
         start.communicate()
     reminder = "saved your recovery phrase yet."
-    assert reminder in ask(origin, "/", Cookie=cookie).page
+    assert reminder in http_request(origin, "/", Cookie=cookie).page
     assert Home.open(home).unwritten_path.stat().st_mode & 0o777 == 0o600
     with passby(home, "doctor") as doctor:
         assert "not written down yet" in doctor.communicate()[0]
 
-    shown = ask(origin, "/node/words", Cookie=cookie).page
+    shown = http_request(origin, "/node/words", Cookie=cookie).page
     assert re.findall(r"<li>([a-z]+)</li>", shown) == words
-    page = ask(origin, "/node/words?written", Cookie=cookie).page
+    page = http_request(origin, "/node/words?written", Cookie=cookie).page
     asked = [int(number) for number in re.findall(r">Word (\d+)<", page)]
     assert not re.findall(r"<li>([a-z]+)</li>", page)
     typed = {f"word-{place}": words[at - 1] for place, at in enumerate(asked, 1)}
-    wrong = ask(origin, "/node/words", typed | {"word-2": "paper"}, Cookie=cookie)
+    wrong = http_request(origin, "/node/words", typed | {"word-2": "paper"}, Cookie=cookie)
     assert wrong.status == 422
-    assert reminder in ask(origin, "/", Cookie=cookie).page
-    assert ask(origin, "/node/words", typed, Cookie=cookie).status == 303
-    assert reminder not in ask(origin, "/", Cookie=cookie).page
+    assert reminder in http_request(origin, "/", Cookie=cookie).page
+    assert http_request(origin, "/node/words", typed, Cookie=cookie).status == 303
+    assert reminder not in http_request(origin, "/", Cookie=cookie).page
     assert not Home.open(home).unwritten_path.exists()
-    assert ask(origin, "/node/words", Cookie=cookie).goes_to == "/node"
+    assert http_request(origin, "/node/words", Cookie=cookie).location == "/node"
 
 
 def test_setup_with_an_invite_link_joins_the_neighbour(home: Path, tmp_path: Path) -> None:
@@ -157,26 +163,30 @@ def test_setup_with_an_invite_link_joins_the_neighbour(home: Path, tmp_path: Pat
             assert start.stdout
             found = re.search(r"http://\S+", start.stdout.readline())
             assert found
-            origin, cookie = entered(found[0])
+            origin, cookie = open_sign_in_link(found[0])
             form = {"name": "Karl", "place": "04100", "written": "on"}
             form["invite"] = f"Come and see:\n{anna.get('/v1/invite')['link']}\nAnna"
-            district = ask(origin, "/", form | {"place": "Leipzig Plagwitz"}, Cookie=cookie)
+            district = http_request(
+                origin, "/", form | {"place": "Leipzig Plagwitz"}, Cookie=cookie
+            )
             assert district.status == 422
             assert "Using Leipzig. Could not understand “Plagwitz”." in district.page
             assert "Move north" in district.page
             assert "about 3 km (2 mi) count as near you." in district.page
-            unclear = ask(origin, "/", form, Cookie=cookie)
+            unclear = http_request(origin, "/", form, Cookie=cookie)
             assert unclear.status == 422
             choices = re.findall(r'name="place-at" value="([^"]+)">([^<]+)<', unclear.page)
             (at,) = [at for at, name in choices if name.endswith("Italy")]
-            done = ask(origin, "/", form | {"place-for": "04100", "place-at": at}, Cookie=cookie)
+            done = http_request(
+                origin, "/", form | {"place-for": "04100", "place-at": at}, Cookie=cookie
+            )
             assert done.status == 200
             start.communicate()
-        known = ask(origin, "/people", Cookie=done.cookie)
+        known = http_request(origin, "/people", Cookie=done.cookie)
         assert known.status == 200
         assert "1 neighbour" in known.page
         field = "Got an invite link?"
-        wait_for("her", lambda: field not in ask(origin, "/", Cookie=done.cookie).page)
+        wait_for("her", lambda: field not in http_request(origin, "/", Cookie=done.cookie).page)
     finally:
         anna.stop()
 
@@ -186,5 +196,5 @@ def test_start_with_a_name_and_a_place_sets_up_the_node_without_the_wizard(home:
         said, _ = start.communicate()
     assert start.returncode == 0
     assert "These 24 words are your recovery phrase" in said
-    origin, cookie = entered(re.findall(r"http://\S+", said)[-1])
-    assert "Marta" in ask(origin, "/", Cookie=cookie).page
+    origin, cookie = open_sign_in_link(re.findall(r"http://\S+", said)[-1])
+    assert "Marta" in http_request(origin, "/", Cookie=cookie).page

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 import pytest
-from tests.node.web.crawl import Visitor, full_homes, new_home
+from tests.node.web.crawl import Crawler, full_homes, new_home
 from tests.node.web.read_page import ROUTES
 
 from passby.node.features._road_map import worker_process
@@ -86,7 +86,7 @@ def test_every_page_and_form_works_on_a_populated_node_and_every_route_is_reache
     assert left - NEW_HOME == BY_SCRIPT.keys()
 
 
-def reached(visitors: list[Visitor]) -> set[tuple[str, str]]:
+def reached(visitors: list[Crawler]) -> set[tuple[str, str]]:
     """Assert that no crawler found a problem, and return the routes that they reached."""
     faults = dict.fromkeys(fault for each in visitors for fault in each.faults)
     assert not faults, "\n".join(faults)

@@ -8,8 +8,8 @@ from typing import NamedTuple
 from unittest.mock import patch
 
 import pytest
-from tests.node.web.browsers import CELL, Browser, words
-from tests.node.web.every_state import DAY_MS, listed, lot
+from tests.node.web.browsers import CELL, Browser, page_text
+from tests.node.web.every_state import DAY_MS, listing_body, publish_listings
 from tests.polling import until
 
 from passby.node.cli import run
@@ -289,7 +289,7 @@ def inbox_row(browser, name):
         answer.page,
         re.DOTALL,
     )
-    return bool(row[1]), words(answer._replace(page=row[0]))
+    return bool(row[1]), page_text(answer._replace(page=row[0]))
 
 
 def has_badge(browser):
@@ -346,7 +346,7 @@ def test_each_trade_step_is_shown_to_both_parties_in_the_app_and_the_cli(browser
     (anna, bo, second), trade = browsers, None
     price = {"minor": STORIES[name][0].price * 100, "per_amount": 1, "currency": "EUR"}
     loan = {"lent_s": 7 * 86_400, "deposit_minor": 2000} if name == "Ladder" else {}
-    (listing,) = listed(anna.home, lot(name, price=price, **loan))
+    (listing,) = publish_listings(anna.home, listing_body(name, price=price, **loan))
     bo.home.wait_for_offer(listing)
     for row in STORIES[name]:
         actor, other = (bo, anna) if row.step.startswith("<") else (anna, bo)

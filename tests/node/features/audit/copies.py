@@ -30,7 +30,9 @@ class Market:
         self.deal = Deal.between(Party("ben"), [Party("anna")]).agree()
         self.zoe = Author("zoe")
         genesis = self.zoe.genesis()
-        self.zoe.say(EntryType.NAME, encode_payload(Named("Zoë")), refs=(genesis.entry.id,))
+        self.zoe.append_entry(
+            EntryType.NAME, encode_payload(Named("Zoë")), refs=(genesis.entry.id,)
+        )
         self.zoe.note(b"\x81\xa1a\xa5honey")
         self.zoe.offer(5)
         self.zoe.note()

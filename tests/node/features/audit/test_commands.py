@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 from tests.ledger.authors import Author
-from tests.ledger.people import Person, state
+from tests.ledger.people import Person, append_statement
 from tests.node.api.page import read_page
 from tests.protocol.chains import Deal, Party
 
@@ -49,11 +49,11 @@ class Town:
         self.deal.handover(1)
         person = Person("Zoë")
         self.phone, self.laptop = person.device("phone"), person.device("laptop")
-        state(self.laptop, person.seal(self.phone.offer(5)))
+        append_statement(self.laptop, person.revocation(self.phone.offer(5)))
         self.smith = Author("smith")
         self.smith.genesis()
-        self.smith.say(200, refs=(ITEM,))
-        self.smith.say(70, refs=(ITEM,))
+        self.smith.append_entry(200, refs=(ITEM,))
+        self.smith.append_entry(70, refs=(ITEM,))
         self.store_chains(self.deal.taker.chain, self.deal.listers[0].chain)
         for author in (self.phone, self.laptop, self.smith):
             self.store_chains([record.entry for record in author.records], author.records)
@@ -144,7 +144,7 @@ def test_an_author_is_found_by_name_or_by_key(town: Town, capsys: Capture, text:
 
 def test_an_author_is_found_by_its_latest_name(town: Town, capsys: Capture) -> None:
     first = town.smith.records[0].entry.id
-    town.smith.say(EntryType.NAME, encode_payload(Named("Joan")), refs=(first,))
+    town.smith.append_entry(EntryType.NAME, encode_payload(Named("Joan")), refs=(first,))
     town.store_chains([], [town.smith.records[-1]])
     town.run("audit", "--author", "joan", "--json")
     assert json.loads(capsys.readouterr().out)["subject"] == town.smith.public.hex()

@@ -82,7 +82,7 @@ def test_an_export_includes_the_entries_that_follow_a_missing_entry(
 
 def test_entries_after_a_long_gap_are_verified(tmp_path: Path, capsys: Capture) -> None:
     zoe = Market().zoe
-    zoe.say(200, seq=4_000_000_000)
+    zoe.append_entry(200, seq=4_000_000_000)
     path = saved(tmp_path / "export", [{"record": encode_record(one).hex()} for one in zoe.records])
     report = passby_json(capsys, "audit", path)
     assert (report["exit"], report["verified"], report["missing"]) == (3, 7, 4_000_000_000 - 7)
@@ -165,7 +165,7 @@ def test_an_export_has_the_same_verdict_on_a_fork_as_its_database(
         append(store, phone.records)
         append(store, again.records[2:])
         if is_resolved:
-            store.add_statement(ANNA.heal(phone.records[2]))
+            store.add_statement(ANNA.fork_resolution(phone.records[2]))
     export = saved(tmp_path / "export", exported(capsys, database))
     assert [passby(capsys, "audit", path)[0] for path in (database, export)] == [code, code]
     assert passby(capsys, "ledger", "compare", export, "--from", database)[0] == 0

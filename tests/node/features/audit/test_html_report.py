@@ -12,8 +12,8 @@ from xml.etree import ElementTree as Xml
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.ledger.authors import NOW_MS, Author, named
-from tests.ledger.people import Person, state
+from tests.ledger.authors import NOW_MS, Author, hash_of
+from tests.ledger.people import Person, append_statement
 from tests.protocol.chains import Deal, Party
 
 from passby.ledger.audit import audit
@@ -55,7 +55,7 @@ LATER = NOW_MS + 10**9
 Stores = MemoryStore | SqliteStore
 
 
-def hold(store: Stores, *chains: Sequence[Record] | Sequence[Entry]) -> None:
+def store_chains(store: Stores, *chains: Sequence[Record] | Sequence[Entry]) -> None:
     for chain in chains:
         records = [one if isinstance(one, Record) else Record(one) for one in chain]
         store.commit([admit(store.view(records), records, SignatureCheck.EACH)], durable=False)
@@ -66,13 +66,13 @@ def town() -> MemoryStore:
     store = MemoryStore()
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     deal.handover(1)
-    hold(store, deal.taker.chain, deal.listers[0].chain)
+    store_chains(store, deal.taker.chain, deal.listers[0].chain)
     liar = Person("liar").device("phone")
     liar.note()
     again = liar.fork(3)
     liar.offer(1)
     again.offer(2)
-    hold(store, liar.records, again.records[2:])
+    store_chains(store, liar.records, again.records[2:])
     tom = Person("Tom")
     phone = tom.device("phone")
     phone.note()
@@ -80,18 +80,18 @@ def town() -> MemoryStore:
     kept = phone.offer(3)
     other.offer(4)
     laptop = tom.device("laptop")
-    state(laptop, tom.heal(kept))
-    hold(store, phone.records, other.records[2:], laptop.records)
+    append_statement(laptop, tom.fork_resolution(kept))
+    store_chains(store, phone.records, other.records[2:], laptop.records)
     zoe = Person("Zoë").device("phone")
     last = zoe.offer(5)
     zoe.note()
-    hold(store, zoe.records)
-    store.add_statement(Person("Zoë").seal(last))
+    store_chains(store, zoe.records)
+    store.add_statement(Person("Zoë").revocation(last))
     long = Author("long")
     long.genesis()
     for at in range(400):
         long.note() if at % 9 else long.offer(2)
-    hold(store, long.records)
+    store_chains(store, long.records)
     return store
 
 
@@ -137,7 +137,7 @@ def test_a_trade_is_drawn_with_a_link_for_each_cross_chain_reference() -> None:
     store = MemoryStore()
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     deal.handover(1)
-    hold(store, deal.taker.chain, deal.listers[0].chain)
+    store_chains(store, deal.taker.chain, deal.listers[0].chain)
     _, _, picture = audit_and_lay_out(store)
     check(picture)
     ids = {mark.point.id: number for number, mark in enumerate(picture.marks) if mark.point}
@@ -157,10 +157,10 @@ def test_a_trade_is_drawn_with_a_link_for_each_cross_chain_reference() -> None:
 def test_the_chain_of_a_proven_cheater_is_drawn_first_and_next_to_its_trade_partner() -> None:
     store = MemoryStore()
     for name in ("abe", "bob", "carl"):
-        hold(store, Person(name).device("phone").records)
+        store_chains(store, Person(name).device("phone").records)
     deal = Deal.between(Party("ben"), [Party("anna")]).agree()
     deal.reserve(1)
-    hold(store, deal.taker.chain, deal.listers[0].chain)
+    store_chains(store, deal.taker.chain, deal.listers[0].chain)
     report, traced, picture = audit_and_lay_out(store)
     assert report.exit_code == 1
     authors = [trace.author for trace in traced.traces]
@@ -200,7 +200,7 @@ def test_missing_damaged_and_pruned_entries_are_drawn_differently(tmp_path: Path
     author.genesis()
     for _ in range(12):
         author.offer(2)
-    hold(store, author.records)
+    store_chains(store, author.records)
     number = store._number(author.public)
     assert number is not None
     for seq in (4, 5, 6, 7):
@@ -238,7 +238,7 @@ def test_the_report_for_a_proof_bundle_says_that_it_covers_only_the_bundled_entr
     lister = deal.listers[0]
     lister.offer(3)
     deal.reserve(1)
-    hold(store, deal.taker.chain, lister.chain)
+    store_chains(store, deal.taker.chain, lister.chain)
     bundle = gather(store, BundleSubject.TRADE, deal.propose.id)
     checked = check_bundle(encode_bundle(bundle), LATER)
     traced = trace_bundle(checked.bundle, checked.report)
@@ -258,7 +258,7 @@ def test_a_long_chain_shows_its_newest_entries_and_those_in_findings() -> None:
     author.genesis()
     for _ in range(PICTURE_READ_MAX + 50):
         author.note()
-    hold(store, author.records)
+    store_chains(store, author.records)
     report = audit(store, LATER)
     report.add(Finding(Severity.NOTED, "something old", author.public, (20,)))
     traced = trace_store(store, report)
@@ -282,11 +282,13 @@ def chains(count: int, length: int, dice: random.Random) -> Iterator[ChainTrace]
             refs = tuple(dice.sample(ids, min(len(ids), dice.randrange(4))))
             at_ms = dice.choice([0, NOW_MS, NOW_MS + seq, 2**48])
             kind = dice.choice([*EntryType, 64, 200])
-            points.append(DrawnEntry(seq, at_ms, kind, named(f"{number} {seq}"), refs, "x"))
+            points.append(DrawnEntry(seq, at_ms, kind, hash_of(f"{number} {seq}"), refs, "x"))
             ids.append(points[-1].id)
-        strays = (DrawnEntry(length, NOW_MS, 2, named(f"stray {number}")),)
-        word = DeviceStatusSummary(named(str(number)), sealed_at=length // 2, healed_at=1)
-        yield ChainTrace(named(str(number)), length, tuple(points), tuple(gaps), strays, "n", word)
+        strays = (DrawnEntry(length, NOW_MS, 2, hash_of(f"stray {number}")),)
+        word = DeviceStatusSummary(hash_of(str(number)), sealed_at=length // 2, healed_at=1)
+        yield ChainTrace(
+            hash_of(str(number)), length, tuple(points), tuple(gaps), strays, "n", word
+        )
 
 
 @given(st.integers(0, 2**32), st.integers(1, PICTURE_LANES_MAX), st.integers(1, 90))
@@ -307,10 +309,10 @@ def test_the_diagram_of_any_ledger_stays_within_its_limits(
 def test_the_diagram_can_be_laid_out_for_chains_that_reference_each_other_in_a_cycle() -> None:
     def trace(name: str, other: str) -> ChainTrace:
         points = [
-            DrawnEntry(seq, NOW_MS, 200, named(f"{name} {seq}"), (named(f"{other} {9 - seq}"),))
+            DrawnEntry(seq, NOW_MS, 200, hash_of(f"{name} {seq}"), (hash_of(f"{other} {9 - seq}"),))
             for seq in range(1, 9)
         ]
-        return ChainTrace(named(name), 8, tuple(points))
+        return ChainTrace(hash_of(name), 8, tuple(points))
 
     picture = lay_out(DiagramSelection((trace("a", "b"), trace("b", "a")), 0, ()))
     check(picture)
@@ -320,7 +322,7 @@ def test_the_diagram_can_be_laid_out_for_chains_that_reference_each_other_in_a_c
 def test_chains_that_do_not_fit_in_the_diagram_are_only_counted() -> None:
     store = MemoryStore()
     for number in range(PICTURE_LANES_MAX + 5):
-        hold(store, Person(f"p{number}").device("phone").records)
+        store_chains(store, Person(f"p{number}").device("phone").records)
     report, traced, picture = audit_and_lay_out(store)
     check(picture)
     assert traced.undrawn == 5
@@ -424,7 +426,7 @@ def test_the_same_ledger_gives_the_same_page(tmp_path: Path) -> None:
         store = SqliteStore(tmp_path / f"{number}.db")
         for author in (Person("Tom").device("phone"), Person("Zoë").device("phone")):
             author.offer(3)
-            hold(store, author.records)
+            store_chains(store, author.records)
         report = audit(store, LATER)
         pages.add(page(report, trace_store(store, report), about="all", now_ms=LATER))
         store.close()

@@ -8,7 +8,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
-from tests.node.cli.neighbours import Capture, joined
+from tests.node.cli.neighbours import Capture, connected_pair
 from tests.node.features.audit.copies import passby, passby_json, snapshot
 from tests.polling import until
 
@@ -21,30 +21,32 @@ pytestmark = pytest.mark.e2e
 def test_both_parties_to_a_private_trade_can_see_and_prove_its_buyer_and_price(
     tmp_path: Path, capsys: Capture
 ) -> None:
-    with joined(tmp_path, "Anna", "Bo") as (anna, bo):
+    with connected_pair(tmp_path, "Anna", "Bo") as (anna, bo):
         buyer = bo.get("/v1/id")["author"]
-        lot = anna.says(capsys, "offer", "Watch", "--amount", "1", "--price", "15.75EUR")["id"]
-        trade = until(lambda: bo.says(capsys, "propose", lot))["id"]
+        lot = anna.run_json(capsys, "offer", "Watch", "--amount", "1", "--price", "15.75EUR")["id"]
+        trade = until(lambda: bo.run_json(capsys, "propose", lot))["id"]
         until(lambda: anna.code("accept", trade) == 0)
-        code = until(lambda: bo.says(capsys, "trade", "show", trade)["code"])
-        proposal = bo.says(capsys, "ledger", "show", trade)
+        code = until(lambda: bo.run_json(capsys, "trade", "show", trade)["code"])
+        proposal = bo.run_json(capsys, "ledger", "show", trade)
         assert proposal["author"] != buyer
-        buyers_genesis = bo.says(capsys, "ledger", "log", "--before", "2")["id"]
+        buyers_genesis = bo.run_json(capsys, "ledger", "log", "--before", "2")["id"]
         for party in (anna, bo):
-            assert "open trades" in party.refuses(capsys, 4, "erase", trade, "--yes")
-            assert "private purchase" in party.refuses(
+            assert "open trades" in party.run_failing(capsys, 4, "erase", trade, "--yes")
+            assert "private purchase" in party.run_failing(
                 capsys, 4, "erase", proposal["prev"], "--yes"
             )
-        assert "open trades" in anna.refuses(capsys, 4, "erase", buyers_genesis, "--yes")
+        assert "open trades" in anna.run_failing(capsys, 4, "erase", buyers_genesis, "--yes")
 
         until(lambda: anna.code("handover", trade, "--code", code) == 0)
         until(lambda: bo.code("receive", trade) == 0)
-        anna.says(capsys, "receive", trade, "--money")
+        anna.run_json(capsys, "receive", trade, "--money")
         for party in (anna, bo):
             until(lambda party=party: party.get(f"/v1/trades/{trade}")["state"] == "SETTLED")
-            assert party.says(capsys, "ledger", "trades")["buyer"] == buyer
+            assert party.run_json(capsys, "ledger", "trades")["buyer"] == buyer
             export = tmp_path / f"export-{party.path.name}"
-            assert party.says(capsys, "export", "everything", str(export))["counts"]["people"] == 1
+            assert (
+                party.run_json(capsys, "export", "everything", str(export))["counts"]["people"] == 1
+            )
             with (export / "tables" / "trades.csv").open(encoding="utf-8-sig") as table:
                 (row,) = csv.DictReader(table)
             assert (row["price"], row["paid"]) == ("15.75", "15.75")
@@ -55,12 +57,12 @@ def test_both_parties_to_a_private_trade_can_see_and_prove_its_buyer_and_price(
     closed, opened = tmp_path / "closed.proof", tmp_path / "opened.proof"
     for party in (anna, bo):
         before = snapshot(party.path)[1]
-        listed = party.says(capsys, "ledger", "trades")
+        listed = party.run_json(capsys, "ledger", "trades")
         assert (listed["buyer"], listed["buyer_name"]) == (buyer, "Bo")
         (offer,) = listed["offers"]
         assert (offer["total_minor"], offer["paid_minor"]) == (1575, 1575)
-        assert "--reveal" in party.shows(capsys, "proof", trade, "--force", "--out", str(closed))
-        assert party.says(capsys, "proof", trade, "--reveal", "--force", "--out", str(opened))[
+        assert "--reveal" in party.run_text(capsys, "proof", trade, "--force", "--out", str(closed))
+        assert party.run_json(capsys, "proof", trade, "--reveal", "--force", "--out", str(opened))[
             "revealed"
         ]
         assert snapshot(party.path)[1] == before
@@ -80,4 +82,6 @@ def test_both_parties_to_a_private_trade_can_see_and_prove_its_buyer_and_price(
         assert "15.75" not in output
     refused = passby(capsys, "proof", trade, "--from", closed, "--reveal", "--out", tmp_path / "no")
     assert (refused[0], "Only the buyer or the seller" in refused[1]) == (4, True)
-    assert "whole trade" in anna.refuses(capsys, 2, "proof", lot, "--reveal", "--out", str(closed))
+    assert "whole trade" in anna.run_failing(
+        capsys, 2, "proof", lot, "--reveal", "--out", str(closed)
+    )

@@ -9,7 +9,7 @@ import pytest
 import trio
 from tests.ledger.test_chain_tail import splice
 from tests.ledger.test_replica_comparison import branch, chain, replica
-from tests.node.networks import MemoryMaker
+from tests.node.networks import MemoryNetworkFactory
 from tests.node.street import street
 
 from passby.ledger.fraud_proof import verify_proof
@@ -27,8 +27,8 @@ async def test_comparing_ledgers_with_a_peer_detects_a_fork_and_a_truncated_chai
     monkeypatch.setattr(peer_replica, "_PAGE_CHAINS", 1)
     ada, cy = chain(12), chain(9, "cy")
     ours = replica(branch(ada, 7, 10).records, cy.records[:4])
-    async with street(MemoryMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         records = [*ada.records, *cy.records]
         await ben.participant.chains.admit(records, SignatureCheck.EACH)
         remote = PeerReplica(ann.participant.network, ben.participant.network.peer_id)
@@ -46,8 +46,8 @@ async def test_comparison_reports_a_local_gap_only_if_the_peer_has_the_missing_e
     ours = replica()
     for author in (ada, cy):
         splice(ours, author, author.records[1:])
-    async with street(MemoryMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         await ben.participant.chains.admit(ada.records, SignatureCheck.EACH)
         remote = PeerReplica(ann.participant.network, ben.participant.network.peer_id)
         await remote.load()
@@ -60,8 +60,8 @@ async def test_comparison_reports_a_local_gap_only_if_the_peer_has_the_missing_e
 async def refusal(monkeypatch: pytest.MonkeyPatch) -> str:
     """Return the error with which a comparison with a connected peer fails."""
     monkeypatch.setattr(api, "_PEER_ID_PART_MIN", 1)  # peer ids in memory are short
-    async with street(MemoryMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         service: Any = SimpleNamespace(participant=ann.participant)
         with pytest.raises(RefusedError) as raised:
             await AuditFeature(service).compare(ben.participant.network.peer_id)

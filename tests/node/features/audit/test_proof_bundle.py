@@ -32,7 +32,9 @@ from passby.protocol.trade import TradeState
 Store = MemoryStore | SqliteStore
 
 
-def bring(store: Store, records: list[Record], check: SignatureCheck = SignatureCheck.EACH) -> None:
+def store_records(
+    store: Store, records: list[Record], check: SignatureCheck = SignatureCheck.EACH
+) -> None:
     store.commit([admit(store.view(records), records, check)], durable=False)
 
 
@@ -41,7 +43,7 @@ def store_with(*parties: Party | Author, store: Store | None = None) -> Store:
     store = store or MemoryStore()
     for party in parties:
         chain = [Record(e) for e in party.chain] if isinstance(party, Party) else party.records
-        bring(store, chain)
+        store_records(store, chain)
     return store
 
 
@@ -120,7 +122,7 @@ def test_an_erased_payload_is_counted_and_the_bundle_stays_clean() -> None:
 def test_the_bundle_for_a_batch_verified_entry_includes_the_entries_that_authenticate_it() -> None:
     anna, _ = shop()
     store = MemoryStore()
-    bring(store, anna.records, SignatureCheck.RUNS)
+    store_records(store, anna.records, SignatureCheck.RUNS)
     shown = verified_bundle(store, BundleSubject.ENTRY, anna.records[4].entry.id)
     assert [[record.entry.seq for record in run] for run in shown.bundle.runs] == [
         list(range(1, 9))
@@ -171,7 +173,7 @@ def test_an_author_bundle_includes_every_proof_of_misbehaviour() -> None:
     anna = broken.listers[0]
     fork = Party("anna")
     store = store_with(*parties(broken))
-    bring(store, [Record(fork.chain[0]), Record(fork.write(200))])
+    store_records(store, [Record(fork.chain[0]), Record(fork.write(200))])
     shown = verified_bundle(store, BundleSubject.AUTHOR, anna.public)
     assert {(at.author, at.kind) for at in shown.proven} == {
         (anna.public, ProofKind.FORK),
@@ -233,7 +235,7 @@ def samples() -> dict[str, bytes]:
     lot = anna.offer(10)
     anna.note()
     runs = MemoryStore()
-    bring(runs, anna.records, SignatureCheck.RUNS)
+    store_records(runs, anna.records, SignatureCheck.RUNS)
     anna, other = (Author("anna") for _ in range(2))
     for author in (anna, other):
         author.genesis()
@@ -343,7 +345,7 @@ def test_reordered_or_omitted_entries_are_refused(
     agreed = agreed_trade()
     store = MemoryStore()
     for party in parties(agreed):
-        bring(store, [Record(entry) for entry in party.chain], SignatureCheck.RUNS)
+        store_records(store, [Record(entry) for entry in party.chain], SignatureCheck.RUNS)
     bundle = gather(store, BundleSubject.TRADE, agreed.propose.id)
     assert len(bundle.runs) > 1
     check_bundle(encode_bundle(bundle), T0)
@@ -401,13 +403,13 @@ def test_bundles_omit_the_proof_of_a_fork_once_its_author_has_resolved_the_fork(
     phone = person.device("phone")
     kept = phone.note()
     other = phone.fork(2)
-    other.say(201)
+    other.append_entry(201)
     store = MemoryStore()
     for records in (phone.records, other.records[1:]):
         store.commit([admit(store.view(records), records, SignatureCheck.EACH)], durable=False)
     assert gather(store, BundleSubject.AUTHOR, phone.public).proofs
     assert gather(store, BundleSubject.ENTRY, kept.entry.id).proofs
-    store.add_statement(person.heal(kept))
+    store.add_statement(person.fork_resolution(kept))
     assert not gather(store, BundleSubject.ENTRY, kept.entry.id).proofs
     with pytest.raises(RefusedError, match="no proof of misbehaviour"):
         gather(store, BundleSubject.AUTHOR, phone.public)

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from tests.node.delivery import Delivery
 from tests.node.features.audit.copies import Capture, append, passby, passby_json
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, street
 from tests.node.trade.two_traders import Pair, Trader
 from tests.protocol.chains import T0
@@ -127,14 +127,14 @@ async def assert_clean_audit(bystander: Household, trade: bytes, *sellers: House
 async def test_a_third_partys_audit_of_a_private_trade_has_no_findings(
     kind: str, tmp_path: Path
 ) -> None:
-    async with street(MemoryMaker(), tmp_path) as lane:
-        anna, ben, cleo = await lane.settle("Anna", "Ben", "Cleo")
+    async with street(MemoryNetworkFactory(), tmp_path) as lane:
+        anna, ben, cleo = await lane.start_connected("Anna", "Ben", "Cleo")
         pair = Pair(Trader(anna), Trader(ben), lane)
         if kind == "cancelled":
             trade = await pair.ben.propose(await pair.listed(500))
-            await pair.anna.sees_state(trade, "PROPOSED")
+            await pair.anna.wait_for_state(trade, "PROPOSED")
             await pair.ben.step(trade, "cancel")
-            await pair.anna.sees_state(trade, "CANCELLED")
+            await pair.anna.wait_for_state(trade, "CANCELLED")
         elif kind == "loan":
             trade = await pair.hand_over(await pair.agreed(await pair.listed(0, lent_s=86_400)))
             await pair.give_back(trade)
@@ -142,19 +142,19 @@ async def test_a_third_partys_audit_of_a_private_trade_has_no_findings(
             trade = await pair.hand_over(await pair.agreed(await pair.listed(500)))
             await pair.ben.step(trade, "receive")
             await pair.anna.step(trade, "paid")
-            await pair.anna.sees_state(trade, "SETTLED")
+            await pair.anna.wait_for_state(trade, "SETTLED")
         await assert_clean_audit(cleo, bytes.fromhex(trade), anna)
 
 
 async def test_a_bystanders_audit_of_a_delivery_has_no_findings(tmp_path: Path) -> None:
-    async with street(MemoryMaker(), tmp_path) as lane:
+    async with street(MemoryNetworkFactory(), tmp_path) as lane:
         delivery = await Delivery.under_way(lane)
         carrier = delivery.cyd.participant.trading.trade_service
         await carrier.handover(delivery.id, delivery.ben.code(delivery.id), None)
         buyer = Trader(delivery.ben)
-        await buyer.sees(delivery.id.hex(), lambda shown: shown["legs"][1]["handed_over"])
+        await buyer.wait_for_trade(delivery.id.hex(), lambda shown: shown["legs"][1]["handed_over"])
         await buyer.step(delivery.id.hex(), "receive")
-        await delivery.all_see(TradeState.DELIVERED)
+        await delivery.wait_for_state(TradeState.DELIVERED)
         dora = await lane.open("dora")
         await dora.join(*delivery.all)
         await assert_clean_audit(dora, delivery.id, delivery.ann, delivery.cyd)

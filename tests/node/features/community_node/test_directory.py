@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import trio
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 
 from passby.node.features.community_node.directory import (
     LOOKUPS_BURST,
@@ -18,7 +18,7 @@ ANN = b"a" * 32
 async def test_lookup_finds_a_member_only_while_it_is_listed_and_has_a_relay_reservation(
     autojump_clock,
 ) -> None:
-    maker = MemoryMaker()
+    maker = MemoryNetworkFactory()
     hub, ann, ben = map(maker.node, ("hub", "ann", "ben"))
     reserved = {ann.peer_id}
     MemberDirectory(hub, {ann.peer_id: ANN}.get, lambda: reserved)

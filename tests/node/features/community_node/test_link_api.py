@@ -10,9 +10,9 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, awake
-from tests.node.web.asking import ask, entered
-from tests.node.web.own_certificate import write_certificate
+from tests.node.cli.neighbours import Capture, Neighbour, unconnected_pair
+from tests.node.web.http_client import http_request, open_sign_in_link
+from tests.node.web.self_signed_certificate import write_certificate
 
 from passby.node.api.client import Client
 from passby.node.home.data_directory import Home
@@ -25,7 +25,7 @@ pytestmark = pytest.mark.e2e
 def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Neighbour, Neighbour]]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("no_proxy", "*")
-        with awake(tmp_path_factory.mktemp("link"), "Hub", "Bo") as both:
+        with unconnected_pair(tmp_path_factory.mktemp("link"), "Hub", "Bo") as both:
             yield both
 
 
@@ -54,7 +54,7 @@ def test_an_invalid_certificate_is_not_blamed_on_the_router_or_the_connection(
     nodes: tuple[Neighbour, Neighbour], untrusted_url: str, capsys: Capture
 ) -> None:
     hub, bo = nodes
-    opened = hub.says(capsys, "street", "open", untrusted_url, f"{untrusted_url}/second")
+    opened = hub.run_json(capsys, "street", "open", untrusted_url, f"{untrusted_url}/second")
     problems = {problem["kind"]: problem["text"] for problem in opened["problems"]}
     assert "certificate is for this name" in problems["unreachable"]
     assert "routers" not in problems["unreachable"]
@@ -69,12 +69,12 @@ def test_the_community_poster_tells_newcomers_where_to_get_the_installer(
     nodes: tuple[Neighbour, Neighbour], capsys: Capture
 ) -> None:
     hub, _bo = nodes
-    hub.says(capsys, "street", "open", "127.0.0.1")
-    origin, cookie = entered(Client(Home(hub.path), "").call("POST", "/v1/page")["link"])
-    poster = ask(origin, "/street/poster", Cookie=cookie).page
+    hub.run_json(capsys, "street", "open", "127.0.0.1")
+    origin, cookie = open_sign_in_link(Client(Home(hub.path), "").call("POST", "/v1/page")["link"])
+    poster = http_request(origin, "/street/poster", Cookie=cookie).page
     assert "Ask Hub for the installer." in poster
     assert "send it to your computer" in poster
-    poster = ask(origin, "/street/poster?source=%3Cb%3EFlat+2", Cookie=cookie).page
+    poster = http_request(origin, "/street/poster?source=%3Cb%3EFlat+2", Cookie=cookie).page
     assert "Get it here: &lt;b&gt;Flat 2" in poster
 
 
@@ -86,7 +86,7 @@ def test_turning_on_a_community_node_warns_if_autostart_cannot_be_enabled(
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))  # no systemctl
     monkeypatch.setenv("HOME", str(tmp_path))
-    assert "Could not enable autostart" in nodes[0].shows(capsys, "street", "on")
+    assert "Could not enable autostart" in nodes[0].run_text(capsys, "street", "on")
 
 
 def test_community_on_warns_if_lingering_is_refused(
@@ -101,7 +101,7 @@ def test_community_on_warns_if_lingering_is_refused(
     for name in ("PATH", "HOME", "XDG_CONFIG_HOME"):
         monkeypatch.setenv(name, str(tmp_path))
     monkeypatch.setattr("passby.node.features.autostart._lingering._LINGERING_USERS", tmp_path)
-    assert "sudo loginctl enable-linger" in nodes[0].shows(capsys, "community", "on")
+    assert "sudo loginctl enable-linger" in nodes[0].run_text(capsys, "community", "on")
     checks = Client(Home(nodes[0].path), "").call("GET", "/v1/doctor")["checks"]
     assert "autostart" in {check["name"] for check in checks}
 
@@ -110,7 +110,7 @@ def test_doctor_recognises_a_node_that_listens_only_for_websockets(
     nodes: tuple[Neighbour, Neighbour], capsys: Capture
 ) -> None:
     _hub, bo = nodes
-    bo.says(capsys, "config", "set", "listen", "/ip4/127.0.0.1/tcp/0/ws")
+    bo.run_json(capsys, "config", "set", "listen", "/ip4/127.0.0.1/tcp/0/ws")
     bo.down()
     assert bo.up()[0] == 0
     checks = Client(Home(bo.path), "").call("GET", "/v1/doctor")["checks"]

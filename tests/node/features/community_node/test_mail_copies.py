@@ -3,8 +3,8 @@
 from unittest.mock import patch
 
 import trio
-from tests.node.features.community_node.town import story
-from tests.node.strangers import publish, received, states
+from tests.node.features.community_node.town import simulated_test
+from tests.node.strangers import message_states, publish, received_texts
 
 from passby.node.features.mailbox.server import MailboxServer
 from passby.protocol.direct_messages import MessageKind
@@ -20,38 +20,38 @@ async def absent_seller(town):
     return elm, oak, ann, ben, lot
 
 
-@story
+@simulated_test
 async def test_mail_is_delivered_by_a_partner_node_after_the_mailbox_node_and_the_sender_crash(
     town,
 ):
     elm, oak, ann, ben, lot = await absent_seller(town)
     ben.write(ann, lot, "Still there?")
     with trio.fail_after(30):
-        while states(ben, lot) != ["held"]:  # noqa: ASYNC110 - the very first moment
+        while message_states(ben, lot) != ["held"]:  # noqa: ASYNC110 - the very first moment
             await trio.sleep(0.001)
     await elm.crash()
     await ben.crash()
     await ann.start()
     await trio.sleep(30)
-    assert received(ann, lot) == ["Still there?"]
+    assert received_texts(ann, lot) == ["Still there?"]
     await ann.crash()
     await elm.start()
     await trio.sleep(30)
     assert elm.mail_for(ann) == oak.mail_for(ann) == []
 
 
-@story
+@simulated_test
 async def test_mail_is_not_reported_as_stored_until_the_partner_node_has_a_copy(town):
     _elm, oak, ann, ben, lot = await absent_seller(town)
     with patch.object(oak.node.part(MailboxServer).room, "_save", side_effect=LocalError("full")):
         ben.write(ann, lot, "Still there?")
         await trio.sleep(30)
-        assert states(ben, lot) == ["waiting"]
+        assert message_states(ben, lot) == ["waiting"]
     await trio.sleep(60)
-    assert states(ben, lot) == ["held"]
+    assert message_states(ben, lot) == ["held"]
 
 
-@story
+@simulated_test
 async def test_a_partner_node_syncs_new_and_withdrawn_mail_after_being_offline(town):
     elm, oak, ann, ben, lot = await absent_seller(town)
     ben.write(ann, lot, "Wrong chat")
@@ -61,7 +61,7 @@ async def test_a_partner_node_syncs_new_and_withdrawn_mail_after_being_offline(t
     ben.node.messenger.take_back(MessageKind.SAY, lot)
     ben.write(ann, lot, "Still there?")
     await trio.sleep(40)
-    assert states(ben, lot) == ["held"]
+    assert message_states(ben, lot) == ["held"]
     await oak.start()
     await trio.sleep(30)
     assert oak.mail_for(ann) == elm.mail_for(ann) != []

@@ -9,8 +9,8 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, awake
-from tests.node.web.asking import ask, entered
+from tests.node.cli.neighbours import Capture, Neighbour, unconnected_pair
+from tests.node.web.http_client import http_request, open_sign_in_link
 from tests.node.web.test_setup_wizard import passby
 from tests.polling import until
 from tests.private_state import stored_json
@@ -60,13 +60,13 @@ def _saved(path: Path) -> tuple[str, ...]:
 
 
 def _is_relayed(node: Neighbour, capsys: Capture) -> bool:
-    return any("/p2p-circuit" in address for address in node.says(capsys, "id")["addresses"])
+    return any("/p2p-circuit" in address for address in node.run_json(capsys, "id")["addresses"])
 
 
 def test_joining_with_an_unreachable_community_link_keeps_the_saved_working_link(
     bo: Neighbour, link: str, capsys: Capture
 ) -> None:
-    bo.says(capsys, "join", link)
+    bo.run_json(capsys, "join", link)
     outdated = replace(CommunityLink.parse(link), addresses=CLOSED).text()
     with pytest.raises(LocalError, match="can't be reached"):
         Client(Home(bo.path), "").call("POST", "/v1/join", body={"address": outdated})
@@ -76,13 +76,13 @@ def test_joining_with_an_unreachable_community_link_keeps_the_saved_working_link
 def test_leaving_ends_the_relay_reservation_and_forgets_the_link(
     bo: Neighbour, link: str, capsys: Capture
 ) -> None:
-    bo.says(capsys, "join", link)
+    bo.run_json(capsys, "join", link)
     until(lambda: _is_relayed(bo, capsys))
-    assert NAME in bo.refuses(capsys, 2, "street", "leave", "oak")
-    assert f"You left the community {NAME}." in bo.shows(capsys, "street", "leave", "elm")
+    assert NAME in bo.run_failing(capsys, 2, "street", "leave", "oak")
+    assert f"You left the community {NAME}." in bo.run_text(capsys, "street", "leave", "elm")
     assert (_saved(bo.path), _is_relayed(bo, capsys)) == ((), False)
-    assert "haven't joined" in bo.refuses(capsys, 4, "street", "leave")
-    bo.says(capsys, "join", link)
+    assert "haven't joined" in bo.run_failing(capsys, 4, "street", "leave")
+    bo.run_json(capsys, "join", link)
     until(lambda: _is_relayed(bo, capsys))
 
 
@@ -99,21 +99,26 @@ def test_a_link_that_is_pasted_into_the_web_setup_is_saved(
     try:
         with passby(home, "start", *options) as start:
             assert start.stdout
-            origin, cookie = entered(re.findall(r"http://\S+", start.stdout.readline())[0])
-            done = ask(origin, "/", form, Cookie=cookie)
+            origin, cookie = open_sign_in_link(
+                re.findall(r"http://\S+", start.stdout.readline())[0]
+            )
+            done = http_request(origin, "/", form, Cookie=cookie)
             if done.status != 200:
                 start.terminate()
             start.communicate()
         assert (done.status, _saved(home)) == (200, (link,))
         welcome = "You joined the community Elm &lt;b&gt;Street."
-        assert (welcome in ask(origin, "/", Cookie=done.cookie).page) is is_online
+        assert (welcome in http_request(origin, "/", Cookie=done.cookie).page) is is_online
 
-        page = ask(origin, "/street", Cookie=done.cookie).page
+        page = http_request(origin, "/street", Cookie=done.cookie).page
         assert "Elm &lt;b&gt;Street" in page
         (peer_id,) = re.findall(r'name="peer_id" value="(\w+)"', page)
-        assert ask(origin, "/street/leave", {"peer_id": peer_id}, Cookie=done.cookie).status == 303
+        assert (
+            http_request(origin, "/street/leave", {"peer_id": peer_id}, Cookie=done.cookie).status
+            == 303
+        )
         assert _saved(home) == ()
-        assert welcome not in ask(origin, "/", Cookie=done.cookie).page
+        assert welcome not in http_request(origin, "/", Cookie=done.cookie).page
     finally:
         run_passby("--home", str(home), "down")
 
@@ -121,28 +126,28 @@ def test_a_link_that_is_pasted_into_the_web_setup_is_saved(
 def test_a_community_that_was_left_is_not_dialled_after_a_restart(
     link: str, tmp_path: Path, capsys: Capture
 ) -> None:
-    with awake(tmp_path, "Cy", "Di") as (cy, di):
+    with unconnected_pair(tmp_path, "Cy", "Di") as (cy, di):
         # Cy does not listen, so the hub cannot dial in.
-        cy.says(capsys, "config", "set", "listen", "none")
+        cy.run_json(capsys, "config", "set", "listen", "none")
         cy.down()
         assert cy.up()[0] == 0
-        cy.says(capsys, "join", link)
-        cy.says(capsys, "join", di.says(capsys, "id")["addresses"][0])
+        cy.run_json(capsys, "join", link)
+        cy.run_json(capsys, "join", di.run_json(capsys, "id")["addresses"][0])
         until(lambda: len(PastNeighbours(Home(cy.path).neighbours_path).away(())) == 2)
-        cy.says(capsys, "street", "leave")
-        cy.says(capsys, "config", "set", "bootstrap", "none")
+        cy.run_json(capsys, "street", "leave")
+        cy.run_json(capsys, "config", "set", "bootstrap", "none")
         cy.down()
         assert cy.up()[0] == 0
         # All known peers are dialled together, so once Di is connected the dialling has happened.
         until(lambda: "Di" in _peer_names(cy, capsys))
-        assert len(cy.says(capsys, "peers")["peers"]) == 1
-        cy.says(capsys, "join", link)
+        assert len(cy.run_json(capsys, "peers")["peers"]) == 1
+        cy.run_json(capsys, "join", link)
         until(lambda: NAME in _peer_names(cy, capsys))
         assert stored_json(cy.path / "left-communities.json") == []
 
 
 def _peer_names(node: Neighbour, capsys: Capture) -> list[str]:
-    return [peer["name"] for peer in node.says(capsys, "peers")["peers"]]
+    return [peer["name"] for peer in node.run_json(capsys, "peers")["peers"]]
 
 
 def test_joining_warns_that_the_link_is_not_saved_if_the_bootstrap_list_is_full(
@@ -150,7 +155,7 @@ def test_joining_warns_that_the_link_is_not_saved_if_the_bootstrap_list_is_full(
 ) -> None:
     peer_id = CommunityLink.parse(link).peer_id
     full = [f"/ip4/127.0.0.1/tcp/{port + 1}/p2p/{peer_id}" for port in range(BOOTSTRAP_MAX)]
-    bo.says(capsys, "config", "set", "bootstrap", ",".join(full))
+    bo.run_json(capsys, "config", "set", "bootstrap", ",".join(full))
     try:
         with pytest.raises(
             LocalError, match=r"only until your node restarts.*bootstrap setting is full"
@@ -162,4 +167,4 @@ def test_joining_warns_that_the_link_is_not_saved_if_the_bootstrap_list_is_full(
             in run_passby("--home", str(bo.path), "up", "--detach", "--join", link).stderr
         )
     finally:
-        bo.says(capsys, "config", "set", "bootstrap", "none")
+        bo.run_json(capsys, "config", "set", "bootstrap", "none")

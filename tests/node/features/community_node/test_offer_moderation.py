@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 import trio
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Street, street
 
 from passby.ledger.reader_sqlite import SqliteReader
@@ -26,7 +26,7 @@ from passby.protocol.errors import RefusedError
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -35,7 +35,7 @@ async def test_a_takedown_hides_the_listing_from_the_host_and_its_guests_only(
     lane: Street, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(taken_down, "TAKEN_DOWN_LOOK_S", 0.01)
-    host, guest, ben = await lane.settle("host", "guest", "ben")
+    host, guest, ben = await lane.start_connected("host", "guest", "ben")
     lot = await ben.list()
     await eventually(lambda: host.has_lot(lot) and guest.has_lot(lot))
     (tmp_path / "guests" / "guest").mkdir(parents=True)
@@ -60,7 +60,7 @@ async def test_a_takedown_hides_the_listing_from_the_host_and_its_guests_only(
 async def test_each_reporters_latest_report_counts_and_trusted_reporters_come_first(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot) and cem.has_lot(lot))
     record = cem.participant.chains.reader.record(lot)
@@ -86,7 +86,7 @@ async def test_each_reporters_latest_report_counts_and_trusted_reporters_come_fi
 async def test_a_witness_that_serves_its_maximum_number_of_chains_evicts_one_for_a_trusted_author(
     lane: Street,
 ) -> None:
-    (hal,) = await lane.settle("hal")
+    (hal,) = await lane.start_connected("hal")
     witness = hal.participant.own_witness
     for number in range(WITNESS_CHAINS_MAX):
         assert witness._has_place(number.to_bytes(32))
@@ -102,7 +102,7 @@ async def test_a_witness_that_serves_its_maximum_number_of_chains_evicts_one_for
 async def test_reported_offers_are_scanned_for_again_only_after_a_new_report(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     reported, other = await ann.list(), await ann.list()
     await eventually(lambda: ben.has_lot(reported) and ben.has_lot(other))
     scans, scan = [], SqliteReader.flagged

@@ -2,7 +2,7 @@
 
 import pytest
 import trio
-from tests.node.features.community_node.town import story
+from tests.node.features.community_node.town import simulated_test
 
 from passby.node.features.community_node._partner_api import PartnersFeature
 from passby.node.features.community_node._rpc import call
@@ -15,7 +15,7 @@ async def link_of(host):
     return (await host.api.get("/v1/street/link"))["link"]
 
 
-@story
+@simulated_test
 async def test_community_nodes_serve_no_partner_requests_until_both_have_added_each_other(town):
     elm, oak = await town.host("Elm"), await town.host("Oak")
     for link in (elm.link, oak.link[:-3]):
@@ -33,7 +33,7 @@ async def test_community_nodes_serve_no_partner_requests_until_both_have_added_e
     assert elm.passes("community")
 
 
-@story
+@simulated_test
 async def test_adding_or_removing_a_partner_reaches_every_community_node_even_an_offline_one(town):
     elm, oak, ash = await town.community("Elm", "Oak", "Ash")
     assert await oak.states() == {"Elm": "online", "Ash": "online"}
@@ -52,7 +52,7 @@ async def test_adding_or_removing_a_partner_reaches_every_community_node_even_an
     assert await ash.states() == {"Elm": "waiting", "Oak": "online"}
 
 
-@story
+@simulated_test
 async def test_members_switch_to_a_partner_node_when_their_community_node_crashes(town):
     """This works with a community link from before or after the partner was added."""
     elm, oak = await town.community("Elm", "Oak")

@@ -36,7 +36,7 @@ _TASKS = (
 )
 
 
-def story(test):
+def simulated_test(test):
     """Decorate an async test to run on virtual time, with a `Town` as its first argument."""
 
     def run(**arguments):

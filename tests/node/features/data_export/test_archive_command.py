@@ -33,19 +33,19 @@ def test_the_export_contains_everything_except_secrets(
     anna, bo = pair
     monkeypatch.setenv("TZ", "Pacific/Auckland")
     jam = ["offer", EVIL, "--category", "food/jam", "--amount", "3 pieces", "--price", "2EUR"]
-    lot = anna.says(capsys, *jam)["id"][:8]
-    bo.says(capsys, "request", "Ladder", "--category", "tools/ladder", "--price", "20EUR")
-    bo.says(capsys, "wish", "save", "Cot", "--category", "household", "--price", "30EUR")
-    bo.says(capsys, "garage", "add", "VW Golf 2009")
-    bo.says(capsys, "thing", "add", f'"{EVIL}", in the cellar')
-    bo.says(capsys, "thing", "open", "jam", "<b>at last</b>")
-    until(lambda: lot in bo.shows(capsys, "book"))
-    trade = bo.says(capsys, "propose", lot, "--amount", "2 pieces")["id"]
+    lot = anna.run_json(capsys, *jam)["id"][:8]
+    bo.run_json(capsys, "request", "Ladder", "--category", "tools/ladder", "--price", "20EUR")
+    bo.run_json(capsys, "wish", "save", "Cot", "--category", "household", "--price", "30EUR")
+    bo.run_json(capsys, "garage", "add", "VW Golf 2009")
+    bo.run_json(capsys, "thing", "add", f'"{EVIL}", in the cellar')
+    bo.run_json(capsys, "thing", "open", "jam", "<b>at last</b>")
+    until(lambda: lot in bo.run_text(capsys, "book"))
+    trade = bo.run_json(capsys, "propose", lot, "--amount", "2 pieces")["id"]
     until(lambda: anna.code("accept", trade) == 0)
-    code = until(lambda: bo.says(capsys, "trade", "show", trade)["code"])
-    bo.says(capsys, "say", trade, "See you\n@noon <i>or later</i>")
+    code = until(lambda: bo.run_json(capsys, "trade", "show", trade)["code"])
+    bo.run_json(capsys, "say", trade, "See you\n@noon <i>or later</i>")
     target = tmp_path / "copy"
-    counts = bo.says(capsys, "export", "everything", str(target))["counts"]
+    counts = bo.run_json(capsys, "export", "everything", str(target))["counts"]
     assert {
         "trades",
         "requests",
@@ -85,12 +85,12 @@ def test_the_export_writes_a_new_zip_file_and_never_overwrites(
 ) -> None:
     anna, _ = pair
     target = tmp_path / "mine.zip"
-    anna.says(capsys, "export", "everything", str(target))
+    anna.run_json(capsys, "export", "everything", str(target))
     with ZipFile(target) as packed:
         assert packed.testzip() is None
         assert "mine/index.html" in packed.namelist()
     before = target.read_bytes()
-    assert "already exists" in anna.refuses(capsys, 2, "export", "everything", str(target))
-    assert "already exists" in anna.refuses(capsys, 2, "export", "everything", str(anna.path))
-    assert "everything" in anna.refuses(capsys, 2, "export", "all", str(target))
+    assert "already exists" in anna.run_failing(capsys, 2, "export", "everything", str(target))
+    assert "already exists" in anna.run_failing(capsys, 2, "export", "everything", str(anna.path))
+    assert "everything" in anna.run_failing(capsys, 2, "export", "all", str(target))
     assert target.read_bytes() == before

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.api.messages import MessagesApi
@@ -21,7 +21,7 @@ EVIL = '<script>alert(1)</script>"\x1b[2J\u202e'
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -35,12 +35,12 @@ async def handed_over_trade(ann: Household, ben: Household, **listed: Any) -> by
     lot = await ann.list(**listed)
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, 473)
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade.id)
-    await ann.sees(trade.id, TradeState.CONFIRMED)
-    await ben.sees(trade.id, TradeState.CONFIRMED)
+    await ann.wait_for_trade(trade.id, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade.id, TradeState.CONFIRMED)
     await ann.participant.trading.trade_service.handover(trade.id, ben.code(trade.id), None)
-    await ben.sees(trade.id, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(trade.id, TradeState.IN_CUSTODY)
     return trade.id
 
 
@@ -51,13 +51,13 @@ def page_of(told: dict[str, Any]) -> str:
 async def test_a_receipt_contains_amounts_price_parties_and_every_signed_entry(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     trade = await handed_over_trade(ann, ben)
     assert "is not a receipt" in page_of(trade_json(ben, trade))
     await ben.participant.trading.trade_service.receive(trade, None)
-    await ann.sees(trade, TradeState.DELIVERED)
+    await ann.wait_for_trade(trade, TradeState.DELIVERED)
     await ann.participant.trading.trade_service.paid(trade, None)
-    await ben.sees(trade, TradeState.SETTLED)
+    await ben.wait_for_trade(trade, TradeState.SETTLED)
     told = trade_json(ben, trade)
     page = page_of(told)
     assert "is not a receipt" not in page
@@ -74,7 +74,7 @@ async def test_a_receipt_contains_amounts_price_parties_and_every_signed_entry(
 
 
 async def test_user_text_is_escaped_in_a_receipt_and_in_a_terminal(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     trade = await handed_over_trade(ann, ben, name="Oil <b>x</b>")
     told = trade_json(ben, trade)
     told["taker_name"] = told["legs"][0]["lister_name"] = EVIL
@@ -87,11 +87,11 @@ async def test_user_text_is_escaped_in_a_receipt_and_in_a_terminal(lane: Street)
 
 
 async def test_dispute_evidence_shows_each_sides_signed_amount_and_the_chat(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     trade = await handed_over_trade(ann, ben)
     await ben.participant.trading.trade_service.receive(trade, 100)
     await MessagesApi(ben.participant).say(trade, "The bottle had leaked")
-    await ann.sees(trade, TradeState.DISPUTED)
+    await ann.wait_for_trade(trade, TradeState.DISPUTED)
     await eventually(lambda: len(ann.participant.messenger.about(trade)) == 1)
     lines = evidence_lines(trade_json(ann, trade))
     assert "disputed" in lines[0]

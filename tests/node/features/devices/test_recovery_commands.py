@@ -19,7 +19,7 @@ from passby.node.home.data_directory import Home
 pytestmark = pytest.mark.e2e
 
 
-class Again(Neighbour):
+class UninitialisedNode(Neighbour):
     """A `Neighbour` that skips `init`, so that a test can create or restore its data directory."""
 
     def __init__(self, path: Path) -> None:
@@ -37,35 +37,37 @@ class Loss(NamedTuple):
     trade: str
 
 
-def typed(home: Neighbour, *words: str) -> Any:
+def run_json_in_subprocess(home: Neighbour, *words: str) -> Any:
     """Run a command in a subprocess and return its JSON output. Needs no `capsys`."""
     done = run_passby(*words, "--json", "--home", str(home.path))
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)
 
 
-def restored(folder: Path, lost: Neighbour, neighbour: Neighbour) -> tuple[Neighbour, str]:
+def back_up_and_restore(
+    folder: Path, lost: Neighbour, neighbour: Neighbour
+) -> tuple[Neighbour, str]:
     """Back up and stop a node. Return the restored node and the lost device's key."""
-    again = Again(folder / "again")
-    typed(lost, "backup", str(folder / "backup"))
+    again = UninitialisedNode(folder / "again")
+    run_json_in_subprocess(lost, "backup", str(folder / "backup"))
     lost.down()
     from_backup = ["restore", str(folder / "backup"), "--words-file", str(folder / "words")]
-    key: str = typed(again, *from_backup)["replaces"]
+    key: str = run_json_in_subprocess(again, *from_backup)["replaces"]
     assert again.up()[0] == 0
     join(neighbour, again)
     return again, key
 
 
-def begun(folder: Path, name: str) -> Neighbour:
+def init_node(folder: Path, name: str) -> Neighbour:
     """Create a data directory, with its recovery phrase in the file `words` next to it."""
     listen = ["--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns", "--yes"]
-    home = Again(folder / "first")
-    made = typed(home, "init", "--at", "52.375,4.884", "--name", name, *listen)
+    home = UninitialisedNode(folder / "first")
+    made = run_json_in_subprocess(home, "init", "--at", "52.375,4.884", "--name", name, *listen)
     (folder / "words").write_text(made["words"])
     return home
 
 
-def end(*homes: Neighbour) -> None:
+def stop_nodes(*homes: Neighbour) -> None:
     for one in homes:
         if (one.path / "config.toml").exists():
             one.down()
@@ -75,35 +77,35 @@ def end(*homes: Neighbour) -> None:
 def loss(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Loss]:
     """Yield a scenario in which a seller agrees to a trade, loses her device and restores it."""
     folder = tmp_path_factory.mktemp("l")
-    first = begun(folder, "Anna")
+    first = init_node(folder, "Anna")
     bo = Neighbour(folder / "b", "Bo", "52.377,4.884")
     try:
         for one in (first, bo):
             assert one.up()[0] == 0
         join(first, bo)
         tools = ["--category", "tools", "--price", "10EUR", "--amount", "3"]
-        drill = typed(first, "offer", "Drill", *tools)["id"]
+        drill = run_json_in_subprocess(first, "offer", "Drill", *tools)["id"]
         until(lambda: bo.code("book", drill[:12]) == 0)
-        trade = typed(bo, "propose", drill, "--amount", "1")["id"]
+        trade = run_json_in_subprocess(bo, "propose", drill, "--amount", "1")["id"]
         until(lambda: first.code("accept", trade) == 0)
-        until(lambda: typed(first, "trade", "show", trade)["state"] == "CONFIRMED")
-        again, lost = restored(folder, first, bo)
+        until(lambda: run_json_in_subprocess(first, "trade", "show", trade)["state"] == "CONFIRMED")
+        again, lost = back_up_and_restore(folder, first, bo)
         yield Loss(again, bo, lost, str(folder / "words"), drill, trade)
     finally:
-        end(first, Again(folder / "again"), bo)
+        stop_nodes(first, UninitialisedNode(folder / "again"), bo)
 
 
 def test_the_lost_devices_trades_and_listings_are_shown_as_the_users_own(
     loss: Loss, capsys: Capture
 ) -> None:
     anna, mark = loss.anna, loss.trade[:8]
-    (trade,) = until(lambda: anna.says(capsys, "trade", "list")["trades"])
+    (trade,) = until(lambda: anna.run_json(capsys, "trade", "list")["trades"])
     assert (trade["id"], trade["role"], trade["state"]) == (loss.trade, "lister", "CONFIRMED")
     assert trade["other_device"] == loss.lost
     device = f"your other device {loss.lost[:8]}"
     for words in (["trade", "list"], ["trade", "show", mark], ["book", "--own"]):
-        assert device in anna.shows(capsys, *words)
-    (lot,) = anna.says(capsys, "book", "--own")["lots"]
+        assert device in anna.run_text(capsys, *words)
+    (lot,) = anna.run_json(capsys, "book", "--own")["lots"]
     assert (lot["id"], lot["own"], lot["other_device"]) == (loss.drill, False, True)
 
 
@@ -112,20 +114,20 @@ def test_trade_partners_can_still_exchange_messages_after_one_replaces_a_lost_de
 ) -> None:
     anna, bo, mark = loss.anna, loss.bo, loss.trade[:8]
     until(lambda: anna.code("trade", "show", mark) == 0)
-    anna.says(capsys, "say", mark, "my laptop is gone")
-    until(lambda: "my laptop is gone" in bo.shows(capsys, "trade", "show", mark))
-    bo.says(capsys, "say", mark, "and the drill?")
-    until(lambda: "and the drill?" in anna.shows(capsys, "trade", "show", mark))
+    anna.run_json(capsys, "say", mark, "my laptop is gone")
+    until(lambda: "my laptop is gone" in bo.run_text(capsys, "trade", "show", mark))
+    bo.run_json(capsys, "say", mark, "and the drill?")
+    until(lambda: "and the drill?" in anna.run_text(capsys, "trade", "show", mark))
 
 
 def test_the_take_over_command_moves_a_lost_devices_listings_and_trades_to_the_new_one(
     loss: Loss, capsys: Capture
 ) -> None:
     anna, bo, old = loss.anna, loss.bo, loss.lost[:12]
-    assert "--yes" in anna.refuses(capsys, 2, "device", "take-over", old)
+    assert "--yes" in anna.run_failing(capsys, 2, "device", "take-over", old)
     take_over = ["device", "take-over", old, "--yes", "--words-file", loss.words]
     left = Client(Home.open(anna.path), "").call("GET", f"/v1/devices/{loss.lost}/left")
-    done = anna.says(capsys, *take_over)
+    done = anna.run_json(capsys, *take_over)
     assert [lot["id"] for lot in left["lots"]] == [loss.drill]
     assert ([one["id"] for one in left["trades"]], left["sealed"]) == ([loss.trade], False)
     check_response("POST /v1/devices/{id}/take-over", done)
@@ -134,127 +136,131 @@ def test_the_take_over_command_moves_a_lost_devices_listings_and_trades_to_the_n
 
     # Bo's node renews the trade automatically and cancels the one with the lost device.
     def renewed() -> Any:
-        found = bo.says(capsys, "trade", "list")["trades"]
+        found = bo.run_json(capsys, "trade", "list")["trades"]
         is_renewed = len(found) == 1 and found[0]["id"] != loss.trade
         return is_renewed and found[0]["state"] == "CONFIRMED" and found[0]
 
     trade = until(renewed)
     assert trade["legs"][0]["total_minor"] == 1000
-    assert bo.says(capsys, "trade", "show", loss.trade)["state"] == "CANCELLED"
+    assert bo.run_json(capsys, "trade", "show", loss.trade)["state"] == "CANCELLED"
 
     # There is one listing, and both nodes know it by its original id.
-    (lot,) = anna.says(capsys, "book", "--own")["lots"]
+    (lot,) = anna.run_json(capsys, "book", "--own")["lots"]
     assert (lot["id"], lot["own"], lot["remaining"], lot["reserved"]) == (loss.drill, True, 2, 1)
-    seen = until(lambda: bo.code("book", loss.drill) == 0 and bo.says(capsys, "book", loss.drill))
+    seen = until(
+        lambda: bo.code("book", loss.drill) == 0 and bo.run_json(capsys, "book", loss.drill)
+    )
     assert seen["entry"] == lot["entry"]
 
-    code = until(lambda: bo.says(capsys, "trade", "show", trade["id"])["code"])
-    anna.says(capsys, "handover", trade["id"], "--code", code)
+    code = until(lambda: bo.run_json(capsys, "trade", "show", trade["id"])["code"])
+    anna.run_json(capsys, "handover", trade["id"], "--code", code)
     # Taking over is idempotent: nothing is listed or requested twice.
-    again = anna.says(capsys, *take_over)
-    assert (again["lots"], len(anna.says(capsys, "book", "--own")["lots"])) == ([], 1)
-    assert anna.says(capsys, "audit")["findings"] == []
+    again = anna.run_json(capsys, *take_over)
+    assert (again["lots"], len(anna.run_json(capsys, "book", "--own")["lots"])) == ([], 1)
+    assert anna.run_json(capsys, "audit")["findings"] == []
 
 
 def test_a_buyers_replacement_device_renews_the_trade_and_reimports_no_duplicate_listings(
     tmp_path: Path, capsys: Capture
 ) -> None:
-    anna, lost = Neighbour(tmp_path / "a", "Anna", "52.377,4.884"), begun(tmp_path, "Bo")
+    anna, lost = Neighbour(tmp_path / "a", "Anna", "52.377,4.884"), init_node(tmp_path, "Bo")
     stock = tmp_path / "stock.csv"
     stock.write_text("name,category,amount,price\nRye bread,food/bread,4,3EUR\n")
     try:
         for one in (anna, lost):
             assert one.up()[0] == 0
         join(anna, lost)
-        saw = anna.says(capsys, "offer", "Saw", "--category", "tools", "--price", "5EUR")["id"]
+        saw = anna.run_json(capsys, "offer", "Saw", "--category", "tools", "--price", "5EUR")["id"]
         until(lambda: lost.code("book", saw) == 0)
-        old = lost.says(capsys, "propose", saw)["id"]
+        old = lost.run_json(capsys, "propose", saw)["id"]
         until(lambda: anna.code("accept", old) == 0)
-        until(lambda: lost.says(capsys, "trade", "show", old)["state"] == "CONFIRMED")
-        lost.says(capsys, "import", str(stock))
-        (bread,) = lost.says(capsys, "book", "--own")["lots"]
+        until(lambda: lost.run_json(capsys, "trade", "show", old)["state"] == "CONFIRMED")
+        lost.run_json(capsys, "import", str(stock))
+        (bread,) = lost.run_json(capsys, "book", "--own")["lots"]
 
-        bo, key = restored(tmp_path, lost, anna)
-        until(lambda: bo.says(capsys, "book", "--own")["lots"])
-        assert f"passby device take-over {key[:12]}" in bo.refuses(capsys, 4, "import", str(stock))
+        bo, key = back_up_and_restore(tmp_path, lost, anna)
+        until(lambda: bo.run_json(capsys, "book", "--own")["lots"])
+        assert f"passby device take-over {key[:12]}" in bo.run_failing(
+            capsys, 4, "import", str(stock)
+        )
         take_over = ["device", "take-over", key[:12], "--yes"]
-        done = bo.says(capsys, *take_over, "--words-file", str(tmp_path / "words"))
+        done = bo.run_json(capsys, *take_over, "--words-file", str(tmp_path / "words"))
         assert done["trades"] == [{"id": old, "asked": True, "why": None}]
 
         # The only saw was reserved for the lost device. Anna's node moves the reservation
         # automatically.
         def renewed() -> Any:
-            found = anna.says(capsys, "trade", "list")["trades"]
+            found = anna.run_json(capsys, "trade", "list")["trades"]
             return [one["id"] for one in found if one["state"] == "CONFIRMED"] not in ([], [old])
 
         until(renewed)
-        assert anna.says(capsys, "trade", "show", old)["state"] == "CANCELLED"
-        bo.says(capsys, "import", str(stock))
-        (again,) = bo.says(capsys, "book", "--own")["lots"]
+        assert anna.run_json(capsys, "trade", "show", old)["state"] == "CANCELLED"
+        bo.run_json(capsys, "import", str(stock))
+        (again,) = bo.run_json(capsys, "book", "--own")["lots"]
         assert (again["id"], again["remaining"], again["own"]) == (bread["id"], 4, True)
-        assert anna.says(capsys, "audit")["findings"] == []
+        assert anna.run_json(capsys, "audit")["findings"] == []
     finally:
-        end(anna, lost, Again(tmp_path / "again"))
+        stop_nodes(anna, lost, UninitialisedNode(tmp_path / "again"))
 
 
 def test_the_new_device_confirms_payment_for_goods_the_lost_one_handed_over(
     tmp_path: Path, capsys: Capture
 ) -> None:
-    lost, bo = begun(tmp_path, "Anna"), Neighbour(tmp_path / "b", "Bo", "52.377,4.884")
+    lost, bo = init_node(tmp_path, "Anna"), Neighbour(tmp_path / "b", "Bo", "52.377,4.884")
     try:
         for one in (lost, bo):
             assert one.up()[0] == 0
         join(lost, bo)
-        saw = lost.says(capsys, "offer", "Saw", "--category", "tools", "--price", "5EUR")["id"]
+        saw = lost.run_json(capsys, "offer", "Saw", "--category", "tools", "--price", "5EUR")["id"]
         until(lambda: bo.code("book", saw) == 0)
-        trade = bo.says(capsys, "propose", saw)["id"]
+        trade = bo.run_json(capsys, "propose", saw)["id"]
         until(lambda: lost.code("accept", trade) == 0)
-        code = until(lambda: bo.says(capsys, "trade", "show", trade)["code"])
-        until(lambda: lost.says(capsys, "trade", "show", trade)["legs"][0]["committed"])
-        lost.says(capsys, "handover", trade, "--code", code)
-        until(lambda: bo.says(capsys, "trade", "show", trade)["legs"][0]["handed_over"])
-        bo.says(capsys, "receive", trade)
+        code = until(lambda: bo.run_json(capsys, "trade", "show", trade)["code"])
+        until(lambda: lost.run_json(capsys, "trade", "show", trade)["legs"][0]["committed"])
+        lost.run_json(capsys, "handover", trade, "--code", code)
+        until(lambda: bo.run_json(capsys, "trade", "show", trade)["legs"][0]["handed_over"])
+        bo.run_json(capsys, "receive", trade)
 
-        anna, key = restored(tmp_path, lost, bo)
+        anna, key = back_up_and_restore(tmp_path, lost, bo)
         until(lambda: anna.code("trade", "show", trade) == 0)
-        until(lambda: anna.says(capsys, "trade", "show", trade)["legs"][0]["received"])
+        until(lambda: anna.run_json(capsys, "trade", "show", trade)["legs"][0]["received"])
         take_over = ["device", "take-over", key[:12], "--yes"]
-        anna.says(capsys, *take_over, "--words-file", str(tmp_path / "words"))
-        (step,) = anna.says(capsys, "trade", "show", trade)["your_turn"]
+        anna.run_json(capsys, *take_over, "--words-file", str(tmp_path / "words"))
+        (step,) = anna.run_json(capsys, "trade", "show", trade)["your_turn"]
         assert step["command"] == f"passby receive {trade[:8]} --money"
-        assert anna.says(capsys, "receive", trade, "--money")["state"] == "SETTLED"
-        until(lambda: bo.says(capsys, "trade", "show", trade)["state"] == "SETTLED")
+        assert anna.run_json(capsys, "receive", trade, "--money")["state"] == "SETTLED"
+        until(lambda: bo.run_json(capsys, "trade", "show", trade)["state"] == "SETTLED")
         for one in (anna, bo):
-            assert one.says(capsys, "audit")["findings"] == []
+            assert one.run_json(capsys, "audit")["findings"] == []
     finally:
-        end(lost, bo, Again(tmp_path / "again"))
+        stop_nodes(lost, bo, UninitialisedNode(tmp_path / "again"))
 
 
 def test_an_item_lent_by_a_lost_device_is_returned_to_its_replacement(tmp_path: Path) -> None:
-    first, bo = begun(tmp_path, "Anna"), Neighbour(tmp_path / "b", "Bo", "52.377,4.884")
+    first, bo = init_node(tmp_path, "Anna"), Neighbour(tmp_path / "b", "Bo", "52.377,4.884")
     try:
         for one in (first, bo):
             assert one.up()[0] == 0
         join(first, bo)
         lent = ["--category", "tools", "--price", "0", "--lend", "2d"]
-        ladder = typed(first, "offer", "Ladder", *lent)["id"]
+        ladder = run_json_in_subprocess(first, "offer", "Ladder", *lent)["id"]
         until(lambda: bo.code("book", ladder[:12]) == 0)
-        trade = typed(bo, "propose", ladder)["id"]
+        trade = run_json_in_subprocess(bo, "propose", ladder)["id"]
         until(lambda: first.code("accept", trade) == 0)
-        code = until(lambda: typed(bo, "trade", "show", trade)["code"])
+        code = until(lambda: run_json_in_subprocess(bo, "trade", "show", trade)["code"])
         until(lambda: first.code("handover", trade, "--code", code) == 0)
         until(lambda: bo.code("receive", trade) == 0)
-        anna, lost = restored(tmp_path, first, bo)
+        anna, lost = back_up_and_restore(tmp_path, first, bo)
         words = ["--words-file", str(tmp_path / "words")]
-        typed(anna, "device", "take-over", lost[:12], "--yes", *words)
-        (out,) = until(lambda: typed(anna, "trade", "list")["trades"])
+        run_json_in_subprocess(anna, "device", "take-over", lost[:12], "--yes", *words)
+        (out,) = until(lambda: run_json_in_subprocess(anna, "trade", "list")["trades"])
         assert out["id"] == trade
-        typed(bo, "return", trade, "--code", out["return_code"])
-        back = until(lambda: typed(anna, "trade", "show", trade)["your_turn"])
+        run_json_in_subprocess(bo, "return", trade, "--code", out["return_code"])
+        back = until(lambda: run_json_in_subprocess(anna, "trade", "show", trade)["your_turn"])
         assert back[0]["command"] == f"passby putback {trade[:8]}"
-        typed(anna, "putback", trade)
-        (lot,) = typed(anna, "book", "--own")["lots"]
+        run_json_in_subprocess(anna, "putback", trade)
+        (lot,) = run_json_in_subprocess(anna, "book", "--own")["lots"]
         assert (lot["id"], lot["own"], lot["remaining"]) == (ladder, True, 1)
-        assert typed(anna, "trade", "list")["trades"] == []
+        assert run_json_in_subprocess(anna, "trade", "list")["trades"] == []
     finally:
-        end(first, Again(tmp_path / "again"), bo)
+        stop_nodes(first, UninitialisedNode(tmp_path / "again"), bo)

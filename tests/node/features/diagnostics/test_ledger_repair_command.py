@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, joined
+from tests.node.cli.neighbours import Capture, Neighbour, connected_pair
 from tests.node.storage.ledger_damage import connect
 from tests.polling import until
 from tests.shell import run_passby
@@ -25,8 +25,8 @@ def anna(tmp_path: Path, capsys: Capture) -> Iterator[Neighbour]:
     try:
         assert node.up()[0] == 0
         for name in ("apples", "pears", "plums"):
-            node.says(capsys, "give", name, "--category", "food/fruit", "--amount", "2 kg")
-        assert node.says(capsys, "doctor", "--repair")["mended"] is False
+            node.run_json(capsys, "give", name, "--category", "food/fruit", "--amount", "2 kg")
+        assert node.run_json(capsys, "doctor", "--repair")["mended"] is False
         yield node
     finally:
         node.down()
@@ -57,7 +57,7 @@ def test_repair_works_on_a_running_and_on_a_stopped_node(anna: Neighbour, capsys
         if not is_running:
             assert anna.code("audit") == 2
             assert failed_checks(anna, capsys) == {"database": "`passby doctor --repair`"}
-        assert anna.says(capsys, "doctor", "--repair")["mended"] is True
+        assert anna.run_json(capsys, "doctor", "--repair")["mended"] is True
         assert (anna.code("audit"), failed_checks(anna, capsys)) == (0, {})
     assert not list(anna.path.glob("*.damaged-*"))
 
@@ -66,12 +66,12 @@ def test_doctor_audit_and_health_all_report_a_missing_entry_that_no_peer_can_sup
     anna: Neighbour, capsys: Capture
 ) -> None:
     sql(anna, "DELETE FROM entries WHERE instr(carried, CAST('pears' AS BLOB))")
-    (problem,) = anna.says(capsys, "doctor", "--repair")["problems"]
+    (problem,) = anna.run_json(capsys, "doctor", "--repair")["problems"]
     assert problem.endswith("entry 3 is missing")
     assert anna.code("audit") == 3
     assert failed_checks(anna, capsys).keys() == {"database", "ledger", "own chain"}
-    assert anna.says(capsys, "health")["ledger"] == "incomplete"
-    lots = until(lambda: anna.says(capsys, "book", "--own")["lots"])
+    assert anna.run_json(capsys, "health")["ledger"] == "incomplete"
+    lots = until(lambda: anna.run_json(capsys, "book", "--own")["lots"])
     assert {lot["name"] for lot in lots} == {"apples", "plums"}
 
 
@@ -79,13 +79,13 @@ def test_doctor_audit_and_health_all_report_a_missing_entry_that_no_peer_can_sup
 def test_damage_found_by_audit_or_doctor_starts_a_repair_or_shows_up_in_health(
     anna: Neighbour, capsys: Capture, command: str
 ) -> None:
-    scanned_ms = anna.says(capsys, "health")["scanned_ms"]
+    scanned_ms = anna.run_json(capsys, "health")["scanned_ms"]
     sql(anna, "UPDATE lots SET remaining = 500")
     assert anna.code(command) != 0
     until(lambda: anna.code("health") == 0)
     assert anna.code("audit") == 0
-    until(lambda: anna.says(capsys, "health")["scanned_ms"] > scanned_ms)
-    assert "The ledger was last checked" in anna.shows(capsys, "health")
+    until(lambda: anna.run_json(capsys, "health")["scanned_ms"] > scanned_ms)
+    assert "The ledger was last checked" in anna.run_text(capsys, "health")
 
     sql(anna, "DELETE FROM entries WHERE instr(carried, CAST('pears' AS BLOB))")
     assert anna.code(command) != 0
@@ -97,24 +97,24 @@ def test_damage_found_by_audit_or_doctor_starts_a_repair_or_shows_up_in_health(
 def test_auditing_a_damaged_copy_of_the_ledger_does_not_change_the_nodes_health(
     anna: Neighbour, capsys: Capture, tmp_path: Path
 ) -> None:
-    before = anna.says(capsys, "health")
+    before = anna.run_json(capsys, "health")
     with connect(anna.path / "passby.db") as db:
         db.commit()
         db.execute("VACUUM INTO ?", (str(tmp_path / "copy.db"),))
     with connect(tmp_path / "copy.db") as db:
         db.execute("UPDATE lots SET remaining = 500")
     assert anna.code("audit", str(tmp_path / "copy.db")) == 2
-    assert anna.says(capsys, "health") == before
+    assert anna.run_json(capsys, "health") == before
 
 
 def test_a_running_node_rebuilds_a_file_that_cannot_be_repaired_in_place(
     anna: Neighbour, capsys: Capture
 ) -> None:
     sql(anna, "INSERT INTO witnessed VALUES (1, 'origin', 1, x'00', x'00', 1)")
-    assert anna.says(capsys, "doctor", "--repair")["mended"] is True
+    assert anna.run_json(capsys, "doctor", "--repair")["mended"] is True
     assert (anna.path / "passby.db.damaged-1").exists()
-    assert (anna.code("audit"), anna.says(capsys, "health")["ledger"]) == (0, "ok")
-    anna.says(capsys, "give", "quinces", "--category", "food/fruit", "--amount", "2 kg")
+    assert (anna.code("audit"), anna.run_json(capsys, "health")["ledger"]) == (0, "ok")
+    anna.run_json(capsys, "give", "quinces", "--category", "food/fruit", "--amount", "2 kg")
 
 
 def test_a_rebuild_succeeds_if_the_restart_cuts_off_the_response(
@@ -131,7 +131,7 @@ def test_a_rebuild_succeeds_if_the_restart_cuts_off_the_response(
 
     monkeypatch.setattr(Session, "call", call)
     sql(anna, "INSERT INTO witnessed VALUES (1, 'origin', 1, x'00', x'00', 1)")
-    assert anna.says(capsys, "doctor", "--repair")["mended"] is True
+    assert anna.run_json(capsys, "doctor", "--repair")["mended"] is True
     assert cut_off
     assert anna.code("audit") == 0
 
@@ -139,9 +139,9 @@ def test_a_rebuild_succeeds_if_the_restart_cuts_off_the_response(
 def test_status_health_audit_and_doctor_agree_during_and_after_a_ledger_rebuild(
     tmp_path: Path, capsys: Capture
 ) -> None:
-    with joined(tmp_path, "Anna", "Ben") as (anna, ben):
-        anna.says(capsys, "give", "apples", "--category", "food/fruit", "--amount", "2 kg")
-        head = anna.says(capsys, "status")["head"]["id"]
+    with connected_pair(tmp_path, "Anna", "Ben") as (anna, ben):
+        anna.run_json(capsys, "give", "apples", "--category", "food/fruit", "--amount", "2 kg")
+        head = anna.run_json(capsys, "status")["head"]["id"]
         until(lambda: ben.code("ledger", "show", head) == 0)
         anna.down()
         ben.down()
@@ -150,16 +150,16 @@ def test_status_health_audit_and_doctor_agree_during_and_after_a_ledger_rebuild(
 
         started = run_passby("up", "--detach", "--home", str(anna.path)).stdout
         assert "The ledger is missing entries" in started
-        assert "The ledger is missing entries" in anna.shows(capsys, "status")
-        health = anna.shows(capsys, "health")
+        assert "The ledger is missing entries" in anna.run_text(capsys, "status")
+        health = anna.run_text(capsys, "health")
         assert "entries were lost" in health
         assert "Publishing is not possible" in health
         assert anna.code("audit") == 3
         assert failed_checks(anna, capsys).keys() == {"database", "ledger", "own chain"}
 
-        assert ben.up("--join", anna.says(capsys, "id")["addresses"][0])[0] == 0
-        until(lambda: anna.says(capsys, "status")["read_only"] is None)
-        assert anna.shows(capsys, "health").startswith("Your node is healthy.\n")
+        assert ben.up("--join", anna.run_json(capsys, "id")["addresses"][0])[0] == 0
+        until(lambda: anna.run_json(capsys, "status")["read_only"] is None)
+        assert anna.run_text(capsys, "health").startswith("Your node is healthy.\n")
         assert (anna.code("audit"), anna.code("doctor")) == (0, 0)
-        assert "kept as passby.db.damaged-1" in anna.shows(capsys, "doctor")
-        assert "unreadable files" not in anna.shows(capsys, "status")
+        assert "kept as passby.db.damaged-1" in anna.run_text(capsys, "doctor")
+        assert "unreadable files" not in anna.run_text(capsys, "status")

@@ -10,7 +10,7 @@ from itertools import pairwise
 
 import pytest
 import trio
-from tests.node.networks import Libp2pMaker, eventually
+from tests.node.networks import Libp2pNetworkFactory, eventually
 
 from passby.geo.cells import cell_at, topic_cell
 from passby.node.features.discovery.dht import (
@@ -53,7 +53,7 @@ class Node:
 
 
 def make(name: str, cell: int = HERE) -> Node:
-    network = Libp2pMaker().node(name)
+    network = Libp2pNetworkFactory().node(name)
     known = KnownPeers()
     dht = Dht(network, known, NETWORK_ID, cell, network.addresses, lambda: NOW_MS)
     return Node(network, known, dht)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 import trio
-from tests.node.networks import Libp2pMaker, eventually
+from tests.node.networks import Libp2pNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.geo.cells import cell_at, topic_cell
@@ -34,7 +34,7 @@ async def far_apart(lane):
 
 
 async def test_a_listing_far_from_home_arrives_through_a_peer_found_by_peer_exchange():
-    async with street(Libp2pMaker()) as lane:
+    async with street(Libp2pNetworkFactory()) as lane:
         driver, seller, neighbour = await far_apart(lane)
         lot = await seller.list()
         await eventually(lambda: neighbour.has_lot(lot))
@@ -50,7 +50,7 @@ async def test_a_listing_far_from_home_arrives_through_a_peer_found_by_peer_exch
 
 
 async def test_the_dht_is_asked_when_no_peer_knows_the_area():
-    async with street(Libp2pMaker()) as lane:
+    async with street(Libp2pNetworkFactory()) as lane:
         driver, hub = [await lane.open(name, home=HAARLEM) for name in ("driver", "hub")]
         seller = await lane.open("seller", home=ARNHEM)
         tables = [
@@ -70,7 +70,7 @@ async def test_the_dht_is_asked_when_no_peer_knows_the_area():
 
 async def test_a_host_finds_peers_along_the_routes_of_its_guest(monkeypatch):
     monkeypatch.setattr("passby.node.features.discovery.route_peers._ROUND_S", 0.05)
-    async with street(Libp2pMaker()) as lane:
+    async with street(Libp2pNetworkFactory()) as lane:
         host, seller, _neighbour = await far_apart(lane)
         guest = await lane.open("guest", home=HAARLEM)
         await guest.join(host)
@@ -88,8 +88,8 @@ async def test_a_host_finds_peers_along_the_routes_of_its_guest(monkeypatch):
 
 
 async def test_the_search_for_peers_along_a_route_stops_after_a_few_requests_if_there_are_none():
-    async with street(Libp2pMaker()) as lane:
-        driver, _hub = await lane.settle("driver", "hub", home=HAARLEM)
+    async with street(Libp2pNetworkFactory()) as lane:
+        driver, _hub = await lane.start_connected("driver", "hub", home=HAARLEM)
         driver.participant.followed_chains.travel(
             topic_cell(cell_at(40, east)) for east in range(20)
         )

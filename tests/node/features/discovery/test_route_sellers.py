@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 import trio
 from tests.node.features.discovery.test_route_peers import ARNHEM, HAARLEM, far_apart
-from tests.node.networks import Libp2pMaker, eventually
+from tests.node.networks import Libp2pNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.geo.cells import topic_cell
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 
 
 async def test_a_message_reaches_a_seller_who_is_not_a_peer_yet():
-    async with street(Libp2pMaker()) as lane:
+    async with street(Libp2pNetworkFactory()) as lane:
         driver, seller, neighbour = await far_apart(lane)
         bystander = await lane.open("bystander", home=ARNHEM)
         await bystander.join(neighbour)
@@ -44,7 +44,7 @@ async def test_a_message_reaches_a_seller_who_is_not_a_peer_yet():
 
 
 async def test_a_host_connects_to_the_seller_on_whose_offer_its_guest_bids():
-    async with street(Libp2pMaker()) as lane:
+    async with street(Libp2pNetworkFactory()) as lane:
         host, seller, neighbour = await far_apart(lane)
         seller.participant.is_told_of = True
         await seller.participant.peer_exchange.ask(neighbour.network.peer_id)

@@ -1,14 +1,16 @@
 """The `listing favourite` commands."""
 
 import pytest
-from tests.node.web.browsers import Browser, listed
+from tests.node.web.browsers import Browser, publish_listing
 
 pytestmark = pytest.mark.e2e
 
 
-def test_a_favourite_is_added_by_name_listed_exported_and_removed(both, tmp_path):
-    anna, bo = both
-    lot = listed(anna, name="Red bike", price={"minor": 4000, "per_amount": 1, "currency": "EUR"})
+def test_a_favourite_is_added_by_name_listed_exported_and_removed(browser_pair, tmp_path):
+    anna, bo = browser_pair
+    lot = publish_listing(
+        anna, name="Red bike", price={"minor": 4000, "per_amount": 1, "currency": "EUR"}
+    )
     bo.home.wait_for_offer(lot)
 
     def run(browser, *words):

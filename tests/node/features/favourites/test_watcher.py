@@ -4,8 +4,16 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 import trio
-from tests.node.strangers import listed, notices, story, visit
-from tests.node.trade.devices import CHAIR, back_up, in_turns, linked_device, restore, shown, step
+from tests.node.strangers import notification_texts, online_session, publish_offer, simulated_test
+from tests.node.trade.devices import (
+    CHAIR,
+    back_up,
+    linked_device,
+    restore,
+    sync_in_turns,
+    take_step,
+    trade_json,
+)
 
 from passby.node.features._favourites.price_drops import unit_price
 from passby.node.features._favourites.watcher import Watcher
@@ -37,53 +45,53 @@ async def edit(seller, lot, **changes):
     await seller.node.own_offers.change(seller.node.own_offers.newest(lot), changes)
 
 
-@story
+@simulated_test
 async def test_price_cuts_while_offline_cause_one_notification_that_a_restore_does_not_repeat(
     world, ann, ben
 ):
-    lot = await listed(ann, **CHAIR)
-    async with visit(ben) as node:
+    lot = await publish_offer(ann, **CHAIR)
+    async with online_session(ben) as node:
         save(node, lot)
-    async with visit(ann):
+    async with online_session(ann):
         await edit(ann, lot, minor=3500)
         await edit(ann, lot, minor=3000, name="Oak chair")
-    async with visit(ben):
+    async with online_session(ben):
         assert await check(ben) == {"Oak chair": "available"}
-    (text,) = notices(ben)
+    (text,) = notification_texts(ben)
     assert text == "Price drop: your favourite “Oak chair” is now €30 (was €40)."
     backup = back_up(ben)
     del backup[0]["news.json"]
     restore(ben, backup)
-    async with visit(ben):
+    async with online_session(ben):
         assert await check(ben) == {"Oak chair": "available"}
-        assert notices(ben) == []
+        assert notification_texts(ben) == []
 
 
-@story
+@simulated_test
 async def test_a_favourite_shows_whether_its_edited_listing_is_sold_reserved_paused_or_ended(
     world, ann, ben
 ):
     names, cy = ("Sold", "Reserved", "Removed", "Paused", "Expired"), world.add("Cy")
-    lots = {name: await listed(ann, **CHAIR | {"name": name}) for name in names}
-    async with visit(ben) as node:
+    lots = {name: await publish_offer(ann, **CHAIR | {"name": name}) for name in names}
+    async with online_session(ben) as node:
         for lot in lots.values():
             save(node, lot)
-    async with visit(ann) as node:
+    async with online_session(ann) as node:
         for lot in lots.values():
             await edit(ann, lot, minor=3000)
         await edit(ann, lots["Expired"], until_ms=node.clock() + 600_000)
         newest = SimpleNamespace(**{name: node.own_offers.newest(lots[name]) for name in names})
         await close(node.chains, node.chains.reader.record(newest.Removed))
         await node.own_offers.pause(newest.Paused, 0)
-    async with visit(ann) as seller, visit(cy, 0) as buyer:
+    async with online_session(ann) as seller, online_session(cy, 0) as buyer:
         sold = (await buyer.trading.trade_service.propose(newest.Sold, 1)).id
         reserved = (await buyer.trading.trade_service.propose(newest.Reserved, 1)).id
         await trio.sleep(30)
         await seller.trading.trade_service.accept(sold)
         await trio.sleep(30)
-        await step(ann, sold, "handover", code=shown(cy, sold)["code"])
+        await take_step(ann, sold, "handover", code=trade_json(cy, sold)["code"])
         await seller.trading.trade_service.accept(reserved)
-    async with visit(ben):
+    async with online_session(ben):
         assert await check(ben) == {
             "Sold": "sold",
             "Reserved": "reserved",
@@ -91,31 +99,31 @@ async def test_a_favourite_shows_whether_its_edited_listing_is_sold_reserved_pau
             "Paused": "paused",
             "Expired": "ended",
         }
-    assert notices(ben) == []
+    assert notification_texts(ben) == []
 
 
-@story
+@simulated_test
 async def test_favourites_sync_between_the_users_devices_but_not_to_the_seller(world, ann, ben):
-    lot = await listed(ann, **CHAIR)
+    lot = await publish_offer(ann, **CHAIR)
     phone = await linked_device(world, ben)
-    async with visit(ben) as node:
+    async with online_session(ben) as node:
         save(node, lot)
-    await in_turns(phone, ann, rounds=1)
+    await sync_in_turns(phone, ann, rounds=1)
     assert ann.node.part(Favourites).changes() == []
-    async with visit(phone) as node:
+    async with online_session(phone) as node:
         assert await check(phone) == {"Chair": "available"}
         save(node, lot, is_saved=False)
-    async with visit(ben):
+    async with online_session(ben):
         assert await check(ben) == {}
 
 
-@story
+@simulated_test
 async def test_a_favourite_in_a_nonstandard_currency_reaches_the_other_device(world, ann, ben):
     phone = await linked_device(world, ben)
     with patch("passby.node.market.listing._price", return_value=Price(4000, 1, "US$")):
-        lot = await listed(ann, **CHAIR)
-    async with visit(ben) as node:
+        lot = await publish_offer(ann, **CHAIR)
+    async with online_session(ben) as node:
         save(node, lot)
     for device in (phone, ben):
-        async with visit(device):
+        async with online_session(device):
             assert await check(device) == {"Chair": "available"}

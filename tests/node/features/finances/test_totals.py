@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.features.finances.totals import TotalsApi
@@ -33,7 +33,7 @@ DRILL: dict[str, Any] = {
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -42,10 +42,10 @@ async def agreed(
 ) -> bytes:
     await eventually(lambda: taker.has_lot(lot))
     trade = (await taker.participant.trading.trade_service.propose(lot, amount, **how)).id
-    await lister.sees(trade, TradeState.PROPOSED)
+    await lister.wait_for_trade(trade, TradeState.PROPOSED)
     await lister.participant.trading.trade_service.accept(trade)
     for household in (lister, taker):
-        await household.sees(trade, TradeState.CONFIRMED)
+        await household.wait_for_trade(trade, TradeState.CONFIRMED)
     return trade
 
 
@@ -102,7 +102,7 @@ async def owed(household: Household) -> list[tuple[bool, int, bool, str]]:
 async def test_a_payment_is_outstanding_until_the_seller_confirms_it_and_then_enters_the_totals(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     trade = await agreed(ann, ben, await ann.list(), 473)
     assert await owed(ann) == [(True, 200, False, "passby handover")]
     await hand_over(ann, ben, trade)
@@ -131,7 +131,7 @@ async def test_a_payment_is_outstanding_until_the_seller_confirms_it_and_then_en
 
 
 async def test_savings_are_the_original_asking_price_minus_the_amount_paid(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     cheaper = {"price": {"minor": 300, "per_amount": 946, "currency": "EUR"}}
     newer = await ann.participant.own_offers.change(lot, cheaper)
@@ -143,7 +143,7 @@ async def test_savings_are_the_original_asking_price_minus_the_amount_paid(lane:
 
 @pytest.mark.slow
 async def test_underpaying_the_agreed_price_is_not_a_saving(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     trade = await agreed(ann, ben, await ann.list())
     await hand_over(ann, ben, trade)
     await paid(ann, ben, trade, 150)
@@ -153,7 +153,7 @@ async def test_underpaying_the_agreed_price_is_not_a_saving(lane: Street) -> Non
 
 @pytest.mark.slow
 async def test_gifts_and_loans_with_a_fee_have_their_own_totals(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     gift = await agreed(ann, ben, await ann.list(**JAM), 2)
     await hand_over(ann, ben, gift)
     loan = await agreed(ann, ben, await ann.list(**DRILL))
@@ -166,7 +166,7 @@ async def test_gifts_and_loans_with_a_fee_have_their_own_totals(lane: Street) ->
     )
     assert code is not None
     await ben.participant.trading.trade_service.give_back(loan, code)
-    await ann.sees(loan, TradeState.RETURNED)
+    await ann.wait_for_trade(loan, TradeState.RETURNED)
     assert await owed(ann) == [(True, 500, True, "passby receive")]
     await paid(ann, ben, loan)
     assert await owed(ann) == []
@@ -175,7 +175,7 @@ async def test_gifts_and_loans_with_a_fee_have_their_own_totals(lane: Street) ->
 
 @pytest.mark.slow
 async def test_a_swap_counts_once_on_each_side_and_not_as_a_gift(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     eggs = {"category": "food/eggs", "unit": "H87", "amount": 6}
     jam = await ann.list(**JAM | {"amount": 1, "swap": [eggs]})
     basket = await ben.list(**JAM | {"name": "Eggs", "category": "food/eggs", "amount": 6})
@@ -192,29 +192,29 @@ async def test_a_swap_counts_once_on_each_side_and_not_as_a_gift(lane: Street) -
     assert await sums(ann) == {}
     await ben.participant.trading.trade_service.receive(trade, None)
     for one in (ann, ben):
-        await one.sees(trade, TradeState.SETTLED)
+        await one.wait_for_trade(trade, TradeState.SETTLED)
         assert await sums(one) == {"swapped": 1}
 
 
 @pytest.mark.slow
 async def test_cancelled_and_disputed_trades_are_not_counted(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()
     off = await agreed(ann, ben, lot, 100)
     await ben.participant.trading.trade_service.cancel(off)
-    await ann.sees(off, TradeState.CANCELLED)
+    await ann.wait_for_trade(off, TradeState.CANCELLED)
     disputed = await agreed(ann, ben, lot, 473)
     await ann.participant.trading.trade_service.handover(disputed, ben.code(disputed), None)
-    await ben.sees(disputed, TradeState.IN_CUSTODY)
+    await ben.wait_for_trade(disputed, TradeState.IN_CUSTODY)
     await ben.participant.trading.trade_service.receive(disputed, 400)
-    await ann.sees(disputed, TradeState.DISPUTED)
+    await ann.wait_for_trade(disputed, TradeState.DISPUTED)
     assert await owed(ann) == await owed(ben) == []
     assert await sums(ann) == await sums(ben) == {}
 
 
 @pytest.mark.slow
 async def test_totals_cover_all_devices_and_keep_currencies_separate(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     phone = await lane.open("ann's phone", of=ann)
     await phone.join(ann, ben)
     await eventually(lambda: phone.author in ann.participant.web_of_trust.own)
@@ -243,11 +243,11 @@ def _is_paid(household: Household, trade: bytes) -> bool:
 async def test_a_private_purchase_counts_in_the_totals_of_only_its_buyer_and_seller(
     lane: Street,
 ) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     trade = await agreed(ann, ben, await ann.list())
     await hand_over(ann, ben, trade)
     await paid(ann, ben, trade)
-    assert (await cem.sees(trade, TradeState.SETTLED)).taker != ben.author
+    assert (await cem.wait_for_trade(trade, TradeState.SETTLED)).taker != ben.author
     assert await sums(ann) == {"earned": {"EUR": 400}}
     assert await sums(ben) == {"spent": {"EUR": 400}, "saved": {"EUR": 0}}
     assert await sums(cem) == {}

@@ -19,7 +19,7 @@ from typing import Final, NamedTuple
 from urllib.request import urlopen
 
 import pytest
-from tests.node.web.own_certificate import write_certificate
+from tests.node.web.self_signed_certificate import write_certificate
 
 from passby.node.lab.demo.local_cluster import wait_for
 

@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.features.guest_hosting.guest_browser import MovedIn, move_in
-from tests.node.web.asking import ask
+from tests.node.features.guest_hosting.guest_browser import GuestBrowser, move_in
 from tests.node.web.browsers import CELL
+from tests.node.web.http_client import http_request
 from tests.shell import run_passby
 
 from passby.node.api.client import Client
@@ -36,7 +36,7 @@ class Operator(LocalNode):
         done = run_passby("host", *words, "--json", "--home", str(self.home.path))
         return json.loads((done.stdout or done.stderr).splitlines()[-1])
 
-    def take(self, name: str) -> MovedIn:
+    def take(self, name: str) -> GuestBrowser:
         """Invite and set up a guest, and wait until their home page loads."""
         moved = move_in(self.command("add", name, "--anyway")["link"], name)
         wait_for(f"{name}'s pages", lambda: moved.get("/").status == 200)
@@ -69,7 +69,7 @@ class Operator(LocalNode):
     def is_answered(self, origin: str) -> bool:
         """Return whether the gateway responds at this origin."""
         try:
-            return ask(origin, "/").status == 401
+            return http_request(origin, "/").status == 401
         except OSError:
             return False
 

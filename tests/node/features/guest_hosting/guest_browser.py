@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 from urllib.request import urlopen
 
-from tests.node.web.asking import Answer, ask
+from tests.node.web.http_client import PageResponse, http_request
 
 from passby.node.clock import machine_clock
 from passby.node.home.backup import MAGIC
@@ -20,7 +20,7 @@ from passby.protocol.keys import Certificate, root_from_words, root_words
 from passby.protocol.root_statements import Revocation
 
 
-class MovedIn(NamedTuple):
+class GuestBrowser(NamedTuple):
     """A signed-in guest's browser: its origin, recovery phrase and session cookie.
 
     `is_secure` is whether the cookie is restricted to HTTPS.
@@ -31,16 +31,16 @@ class MovedIn(NamedTuple):
     cookie: str
     is_secure: bool
 
-    def get(self, path: str) -> Answer:
+    def get(self, path: str) -> PageResponse:
         """Request one of the guest's pages."""
-        return ask(self.origin, path, Cookie=self.cookie)
+        return http_request(self.origin, path, Cookie=self.cookie)
 
-    def post(self, path: str, **fields: str) -> Answer:
+    def post(self, path: str, **fields: str) -> PageResponse:
         """Send a form."""
-        return ask(self.origin, path, fields, Cookie=self.cookie)
+        return http_request(self.origin, path, fields, Cookie=self.cookie)
 
 
-def move_in(link: str, name: str, place: str = "", **headers: str) -> MovedIn:
+def move_in(link: str, name: str, place: str = "", **headers: str) -> GuestBrowser:
     """Run the setup page's steps, from the invitation link to the session cookie."""
     url = urlsplit(link)
     origin = f"{url.scheme}://{url.netloc}"
@@ -52,10 +52,10 @@ def move_in(link: str, name: str, place: str = "", **headers: str) -> MovedIn:
     answer, cookies = call(link + "/device", body, **headers)
     assert answer == {"path": "/"}, answer
     passes = "; ".join(one.partition(";")[0] for one in cookies)
-    return MovedIn(origin, words, passes, all("; Secure" in one for one in cookies))
+    return GuestBrowser(origin, words, passes, all("; Secure" in one for one in cookies))
 
 
-def come_back(link: str, words: str, *, is_interrupted: bool = False) -> MovedIn:
+def recover_account(link: str, words: str, *, is_interrupted: bool = False) -> GuestBrowser:
     """Run the setup page's steps for a guest who has only the recovery phrase."""
     url = urlsplit(link)
     origin, root = f"{url.scheme}://{url.netloc}", root_from_words(words)
@@ -69,14 +69,14 @@ def come_back(link: str, words: str, *, is_interrupted: bool = False) -> MovedIn
         body = root.unseal(sealed.removeprefix(MAGIC))
     answer, cookies = call(f"{link}/copy?{place}", body)
     if is_interrupted:  # the response is lost
-        return MovedIn(origin, words, "", False)
+        return GuestBrowser(origin, words, "", False)
     if "enter" in answer:
         with closing(HTTPConnection(url.netloc, timeout=60)) as connection:
             fetch = {"Sec-Fetch-Site": "same-origin", "Sec-Fetch-Mode": "cors"}
             connection.request("GET", answer["enter"], headers=fetch)
             cookies = connection.getresponse().headers.get_all("Set-Cookie")
     assert answer["replaces"] == known["device"]
-    moved = MovedIn(origin, words, "; ".join(one.partition(";")[0] for one in cookies), False)
+    moved = GuestBrowser(origin, words, "; ".join(one.partition(";")[0] for one in cookies), False)
 
     def left() -> Any:
         told = moved.get(f"/node/devices/{known['device']}")

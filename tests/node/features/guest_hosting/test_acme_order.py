@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding
 from tests.node.web.browsers import CELL
-from tests.node.web.own_certificate import write_certificate
+from tests.node.web.self_signed_certificate import write_certificate
 
 from passby.node.features.guest_hosting.acme_order import Cause, OrderError, order_certificate
 from passby.node.features.guest_hosting.certificate_renewal import CertificateRenewal

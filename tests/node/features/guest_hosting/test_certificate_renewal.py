@@ -25,7 +25,7 @@ from tests.node.features.guest_hosting.acme_network import (
     ran_in_private_network,
 )
 from tests.node.web.browsers import CELL
-from tests.node.web.own_certificate import write_certificate
+from tests.node.web.self_signed_certificate import write_certificate
 
 from passby.node.clock import machine_clock
 from passby.node.features.guest_hosting.certificate_renewal import CertificateRenewal

@@ -5,7 +5,7 @@ import os
 import pytest
 from tests.node.features.guest_hosting.test_limits import photo
 from tests.node.trade.devices import CHAIR
-from tests.node.web.asking import ask
+from tests.node.web.http_client import http_request
 from tests.polling import until
 
 from passby.node.features.guest_hosting.limits import GUEST_DISK_MAX
@@ -18,7 +18,7 @@ def send(guest, path, text, upload):
     head = "--end\r\nContent-Disposition: form-data; name="
     start = f'{head}"text"\r\n\r\n{text}\r\n{head}"photo"; filename="a.png"\r\n\r\n'
     headers = {"Content-Type": "multipart/form-data; boundary=end", "Cookie": guest.cookie}
-    return ask(guest.origin, path, start.encode() + upload + b"\r\n--end--\r\n", **headers)
+    return http_request(guest.origin, path, start.encode() + upload + b"\r\n--end--\r\n", **headers)
 
 
 def test_a_guest_over_the_disk_quota_can_send_chat_text_but_no_photos(ada):

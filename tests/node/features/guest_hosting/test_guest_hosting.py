@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 from tests.node.features.guest_hosting.conftest import Operator
-from tests.node.features.guest_hosting.guest_browser import call, come_back, move_in
+from tests.node.features.guest_hosting.guest_browser import call, move_in, recover_account
 from tests.node.features.neighbour_search.closed_server import closed_server
 from tests.node.test_node_strangers import online
-from tests.node.web.asking import ask
-from tests.node.web.browsers import CELL, Browser, seen
+from tests.node.web.browsers import CELL, Browser, wait_for_listing
+from tests.node.web.http_client import http_request
 from tests.node.web.pages.test_chat_photos import camera_photo
 
 from passby.node.api.client import Client
@@ -72,20 +72,20 @@ def test_a_session_opens_only_its_own_guests_pages(ada: Operator) -> None:
     # Eva's session token under the name of Ben's cookie.
     name = ben.cookie.partition("=")[0]
     value = eva.cookie.partition("=")[2].partition(";")[0]
-    assert ask(ben.origin, "/", Cookie=f"{name}={value}").status == 401
-    assert ask(ben.origin, "/").status == 401
+    assert http_request(ben.origin, "/", Cookie=f"{name}={value}").status == 401
+    assert http_request(ben.origin, "/").status == 401
     # A form without a valid token does not reach his node.
-    assert ask(ben.origin, f"/enter/{name.removeprefix('passby-')}-x", {}).status == 401
+    assert http_request(ben.origin, f"/enter/{name.removeprefix('passby-')}-x", {}).status == 401
     # Two guests share a browser: the one who signed in last is shown.
     way_back = ada.command("add", "Ben")["link"].removeprefix(ben.origin)
-    both = ask(ben.origin, way_back, Cookie=eva.cookie)
+    both = http_request(ben.origin, way_back, Cookie=eva.cookie)
     assert both.status == 303
-    assert "Ben" in ask(ben.origin, "/node", Cookie=f"{eva.cookie}; {ben.cookie}").page
+    assert "Ben" in http_request(ben.origin, "/node", Cookie=f"{eva.cookie}; {ben.cookie}").page
     # Eva creates a sign-in link for another browser.
     (link,) = re.findall(
         r'value="(http[^"]+/enter/[^"]+)"', eva.post("/node/phone", name="Tablet").page
     )
-    assert ask(ben.origin, link.removeprefix(ben.origin)).status == 303
+    assert http_request(ben.origin, link.removeprefix(ben.origin)).status == 303
     assert "Tablet" in eva.get("/node").page
 
 
@@ -95,12 +95,14 @@ def test_a_guest_cannot_use_operator_features(ada: Operator) -> None:
     assert kim.get("/invite/code.svg").status == 403
     assert kim.post("/sensors/sources", address="file:/etc/passwd").status == 403
     assert kim.post("/join", address="/ip4/192.0.2.1/tcp/4411").status == 403
-    assert ask(kim.origin, "/", Cookie=kim.cookie, Host="192.0.2.1:80").status == 403
+    assert http_request(kim.origin, "/", Cookie=kim.cookie, Host="192.0.2.1:80").status == 403
     lot = offered(ada.node("Kim"), "Lamp")
     refused = kim.post(f"/thing/{lot}/share").page
     assert "Ask your host to set up a web address." in refused
     assert "passby config" not in refused
-    foreign = ask(kim.origin, "/node/again", {}, Cookie=kim.cookie, Origin="https://other.example")
+    foreign = http_request(
+        kim.origin, "/node/again", {}, Cookie=kim.cookie, Origin="https://other.example"
+    )
     assert foreign.status == 403
     with closed_server() as server:
         node = ada.node("Kim")
@@ -137,7 +139,7 @@ def test_a_trade_with_an_outside_peer_survives_a_host_restart(ada: Operator) -> 
         bo.wait_until_up()
         bo.post("/v1/join", {"address": ada.get("/v1/invite")["link"]})
         browser = Browser(bo)
-        trade = browser.post(f"{seen(browser, lot)}/ask").goes_to
+        trade = browser.post(f"{wait_for_listing(browser, lot)}/ask").location
         wait_for("the question", lambda: nia.get(trade).status == 200)
         assert nia.post(f"{trade}/yes", place="The blue door").status == 303
 
@@ -177,7 +179,7 @@ def test_a_guest_exchanges_chat_photos_with_a_neighbour(ada: Operator) -> None:
         form = b'--end\r\nContent-Disposition: form-data; name="photo"; filename="a.jpg"\r\n\r\n'
         form += camera_photo() + b"\r\n--end--\r\n"
         headers = {"Content-Type": "multipart/form-data; boundary=end", "Cookie": pia.cookie}
-        assert ask(pia.origin, f"/messages/{chat['id']}", form, **headers).status == 303
+        assert http_request(pia.origin, f"/messages/{chat['id']}", form, **headers).status == 303
         browser = Browser(cy)
         wait_for("her photo", lambda: "Photo from Pia" in browser.get(f"/messages/{thread}").page)
 
@@ -200,7 +202,7 @@ def test_a_guest_recovers_on_another_host_with_only_the_recovery_phrase(
         ina = eva.take("Ina")
         lot = offered(eva.node("Ina"), "Rocking horse")
         browser = Browser(bo)
-        trade = browser.post(f"{seen(browser, lot)}/ask").goes_to
+        trade = browser.post(f"{wait_for_listing(browser, lot)}/ask").location
         wait_for("the question", lambda: ina.get(trade).status == 200)
         assert ina.post(f"{trade}/yes", place="The blue door").status == 303
         bo.wait_for_state(trade.rpartition("/")[2], "CONFIRMED")
@@ -215,7 +217,7 @@ def test_a_guest_recovers_on_another_host_with_only_the_recovery_phrase(
         eva.stop()
         shutil.rmtree(eva.home.path)
 
-        again = come_back(ada.command("add", "Ina", "--anyway")["link"], ina.words)
+        again = recover_account(ada.command("add", "Ina", "--anyway")["link"], ina.words)
         new = ada.node("Ina").call("GET", "/v1/id")["author"]
         # A backup also restores the keys to earlier messages.
         assert bool(ada.guests.home("Ina").former_box_seeds) == (neighbours_keep == "a copy")
@@ -253,8 +255,8 @@ def test_the_session_cookie_is_secure_behind_an_https_link(ada: Operator) -> Non
     # A reverse proxy forwards the Host header that the browser sent.
     path = link.removeprefix("https://elm.example")
     wait_for("the first page", lambda: ada.is_answered(here))
-    assert ask(here, path, Host="elm.example").status == 200
-    assert ask(here, path, Host="elm.example:80").status == 403
+    assert http_request(here, path, Host="elm.example").status == 200
+    assert http_request(here, path, Host="elm.example:80").status == 403
     ria = move_in(here + path, "Ria", Host="elm.example", Origin="https://elm.example")
     assert ria.is_secure
 
@@ -263,10 +265,10 @@ def test_the_session_cookie_is_secure_behind_an_https_link(ada: Operator) -> Non
     lot = offered(node, "Rocking horse")
     shared = node.call("POST", f"/v1/lots/{lot}/share", body={"on": True})["link"]
     seen_by_all = shared.removeprefix("https://elm.example")
-    assert ask(here, seen_by_all, Host="elm.example").status == 200
+    assert http_request(here, seen_by_all, Host="elm.example").status == 200
     wait_for("the horse", lambda: lot in str(ada.get("/v1/book", own=0)))
     ada.post("/v1/taken-down", {"lot": lot, "why": "It tips over."})
-    assert ask(here, seen_by_all, Host="elm.example").status == 404
-    assert ask(here, f"{seen_by_all}/ask", Host="elm.example").status == 404
+    assert http_request(here, seen_by_all, Host="elm.example").status == 404
+    assert http_request(here, f"{seen_by_all}/ask", Host="elm.example").status == 404
     assert ada.command("off")["on"] is False
     wait_for("the end of the host", lambda: ada.guests.launcher() is None)

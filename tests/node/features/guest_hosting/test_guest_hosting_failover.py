@@ -9,8 +9,8 @@ import pytest
 import trio
 from PIL import Image
 from starlette.applications import Starlette
-from tests.node.features.community_node.town import story
-from tests.node.strangers import publish, received, states
+from tests.node.features.community_node.town import simulated_test
+from tests.node.strangers import message_states, publish, received_texts
 
 from passby.node._community import Community, Hosted
 from passby.node.features.guest_hosting import _capacity, offsite_backups, signup
@@ -46,7 +46,7 @@ async def accepted_in_her_absence(ina, ben):
     return trade
 
 
-@story
+@simulated_test
 async def test_a_guest_is_backed_up_again_only_when_the_guests_own_data_changes(town):
     _elm, oak, ina, ben, lot = await seller_and_buyer(town)
     made_ms = oak.backup_of(ina).made_at_ms
@@ -66,7 +66,7 @@ async def test_a_guest_is_backed_up_again_only_when_the_guests_own_data_changes(
     assert "prekeys.json" not in dict(saved_file.files)
 
 
-@story
+@simulated_test
 async def test_a_recovered_guest_receives_messages_that_arrived_after_the_last_backup(town):
     elm, oak, ina, ben, lot = await seller_and_buyer(town)
     ben.write(ina, lot, "Received")
@@ -79,17 +79,17 @@ async def test_a_recovered_guest_receives_messages_that_arrived_after_the_last_b
     await elm.crash()
     ben.write(ina, lot, "After the loss")
     await trio.sleep(40)
-    assert states(ben, lot) == ["sent", "in", "held", "held"]
+    assert message_states(ben, lot) == ["sent", "in", "held", "held"]
     assert ben.node.part(PeerPrekeys).key_for(ben.node.messenger.about(lot)[-1].message)
     assert "talk.json" not in dict(oak.backup_of(ina).files)
     await ben.crash()
     moved = await town.guest("Ina", oak, replaces=ina)
-    assert received(moved, lot) == ["Received", "In her mailbox", "After the loss"]
+    assert received_texts(moved, lot) == ["Received", "In her mailbox", "After the loss"]
     assert oak.mail_for(ina) == []
 
 
 @pytest.mark.parametrize("is_cut_off", [False, True])
-@story
+@simulated_test
 async def test_a_guests_old_node_signs_nothing_after_the_guest_has_moved_to_another_host(
     town, is_cut_off
 ):
@@ -116,11 +116,11 @@ async def test_a_guests_old_node_signs_nothing_after_the_guest_has_moved_to_anot
     assert files.record_of(Guests(elm.home.path), "Ina").moved_to == "https://oak.example"
     ben.write(ina, lot, "To her old device")
     await trio.sleep(60)
-    assert received(moved, lot) == ["To her old device"]
+    assert received_texts(moved, lot) == ["To her old device"]
 
 
 @pytest.mark.parametrize("evidence", ["a visit", "a member"])
-@story
+@simulated_test
 async def test_a_guests_node_resumes_signing_although_the_partner_host_is_offline(town, evidence):
     """It first waits until a member connects or the guest visits the web app."""
     elm, oak = await town.community("Elm", "Oak")
@@ -144,7 +144,7 @@ async def test_a_guests_node_resumes_signing_although_the_partner_host_is_offlin
     assert ina.node.trading.trade_service.trade(trade.id).confirm
 
 
-@story
+@simulated_test
 async def test_guest_and_operator_are_warned_while_no_partner_host_has_the_guests_backup(town):
     elm, oak = await town.host("Elm"), await town.host("Oak")
     ina = await town.guest("Ina", elm)
@@ -170,7 +170,7 @@ async def test_guest_and_operator_are_warned_while_no_partner_host_has_the_guest
     assert oak.backup_of(ina)
 
 
-@story
+@simulated_test
 async def test_guest_mailboxes_and_backups_are_limited_by_disk_space_and_not_by_peer_quotas(
     town, monkeypatch
 ):
@@ -198,7 +198,7 @@ async def test_guest_mailboxes_and_backups_are_limited_by_disk_space_and_not_by_
     assert ina.passes("second copy")
 
 
-@story
+@simulated_test
 async def test_a_recovery_link_accepts_only_guests_of_a_partner_host_and_only_once(town):
     elm, oak, ina, ben, _lot = await seller_and_buyer(town)
     await ina.crash()
@@ -214,7 +214,7 @@ async def test_a_recovery_link_accepts_only_guests_of_a_partner_host_and_only_on
         links.check(certificate)
 
 
-@story
+@simulated_test
 async def test_an_uninvited_signup_is_forwarded_only_to_a_partner_host_with_open_signup(
     town, monkeypatch
 ):
@@ -236,7 +236,7 @@ async def test_an_uninvited_signup_is_forwarded_only_to_a_partner_host_with_open
     assert (await link(invited=False)).startswith("https://ash.example/begin/")
 
 
-@story
+@simulated_test
 async def test_a_recovered_guest_receives_a_chat_photo_that_arrived_after_the_last_backup(town):
     elm, oak, ina, ben, lot = await seller_and_buyer(town)
     photo = (await ben.service.chat_photos.add(upload()))["photo"]
@@ -250,7 +250,7 @@ async def test_a_recovered_guest_receives_a_chat_photo_that_arrived_after_the_la
     assert list(moved.home.pictures_path.glob(f"chat/{photo[:64]}*"))
 
 
-@story
+@simulated_test
 async def test_guests_can_recover_after_hosting_is_turned_off_unless_they_were_removed(town):
     elm, oak = await town.community("Elm", "Oak")
     ina, tom = await town.guest("Ina", elm), await town.guest("Tom", elm)
@@ -266,7 +266,7 @@ async def test_guests_can_recover_after_hosting_is_turned_off_unless_they_were_r
     assert not recovery.hosted_elsewhere(oak.home, tom.root.public)
 
 
-@story
+@simulated_test
 async def test_guest_and_operator_are_warned_while_backing_up_a_change_fails(town, monkeypatch):
     monkeypatch.setattr(offsite_backups, "_GRACE_S", 40)
     elm, _oak = await town.community("Elm", "Oak")
@@ -279,7 +279,7 @@ async def test_guest_and_operator_are_warned_while_backing_up_a_change_fails(tow
     assert (ina.passes("second copy"), elm.passes("guest backups")) == (True, True)
 
 
-@story
+@simulated_test
 async def test_a_warning_is_shown_if_the_partner_host_has_no_capacity_for_the_guests(
     town, monkeypatch
 ):
@@ -298,20 +298,20 @@ async def test_a_warning_is_shown_if_the_partner_host_has_no_capacity_for_the_gu
     assert not ina.passes("second copy")
 
 
-@story
+@simulated_test
 async def test_mail_is_still_delivered_after_a_delay_if_the_partner_host_cannot_store_it(town):
     elm, oak, ina, ben, lot = await seller_and_buyer(town)
     with patch.object(oak.node.part(MailboxServer).room, "_save", side_effect=LocalError("full")):
         ben.write(ina, lot, "Still there?")
         await trio.sleep(400)
-        assert states(ben, lot) == ["sent"]
+        assert message_states(ben, lot) == ["sent"]
         assert not elm.passes("community")
     ben.write(ina, lot, "Hello?")
     await trio.sleep(30)
     assert elm.passes("community")
 
 
-@story
+@simulated_test
 async def test_a_slow_partner_host_does_not_delay_backups_to_another_partner_host(town):
     elm, oak, ash = await town.community("Elm", "Oak", "Ash")
     async with oak.service.others_backups._write_lock:
@@ -320,7 +320,7 @@ async def test_a_slow_partner_host_does_not_delay_backups_to_another_partner_hos
         assert ina.passes("second copy")
 
 
-@story
+@simulated_test
 async def test_a_partner_host_keeps_its_copy_of_delivered_mail_even_if_the_guest_is_connected_to_it(
     town,
 ):
@@ -332,7 +332,7 @@ async def test_a_partner_host_keeps_its_copy_of_delivered_mail_even_if_the_guest
     assert len(oak.mail_for(ina)) == 1
 
 
-@story
+@simulated_test
 async def test_a_moved_guests_old_backup_is_evicted_when_backup_storage_is_full(town, monkeypatch):
     elm, oak = await town.community("Elm", "Oak")
     ina = await town.guest("Ina", elm)
@@ -350,7 +350,7 @@ async def test_a_moved_guests_old_backup_is_evicted_when_backup_storage_is_full(
     assert {backup.device for backup in store.all()} == {moved.device, ben.device}
 
 
-@story
+@simulated_test
 async def test_both_parties_are_told_to_repeat_a_pending_request_after_the_seller_changes_host(
     town,
 ):
@@ -401,7 +401,7 @@ MOVERS = [("Anna", "Bo"), ("Bo", "Anna"), ("Anna",), ("Bo",)]
 
 
 @pytest.mark.parametrize("movers", MOVERS, ids="-".join)
-@story
+@simulated_test
 async def test_an_agreed_trade_continues_as_one_new_trade_after_either_party_changes_host(
     town, movers
 ):
@@ -433,7 +433,7 @@ async def test_an_agreed_trade_continues_as_one_new_trade_after_either_party_cha
 
 
 @pytest.mark.parametrize("movers", MOVERS, ids="-".join)
-@story
+@simulated_test
 async def test_a_pending_trade_request_ends_and_can_be_repeated_after_either_party_changes_host(
     town, movers
 ):
@@ -451,7 +451,7 @@ async def test_a_pending_trade_request_ends_and_can_be_repeated_after_either_par
     assert (await bo.api.get(f"/v1/trades/{new.hex()}"))["code"]
 
 
-@story
+@simulated_test
 async def test_a_host_at_capacity_accepts_a_guest_recovery_but_only_one_per_guest_at_a_time(
     town, monkeypatch
 ):

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from tests.node.web.browsers import CELL
-from tests.node.web.own_certificate import write_certificate
+from tests.node.web.self_signed_certificate import write_certificate
 
 from passby.node.features.guest_hosting import https_diagnosis
 from passby.node.features.guest_hosting.acme_order import Cause, OrderError, order_certificate

@@ -20,8 +20,8 @@ import pytest
 from PIL import Image
 from starlette.datastructures import Headers
 from tests.node.features.guest_hosting.conftest import Operator
-from tests.node.features.guest_hosting.guest_browser import MovedIn, move_in
-from tests.node.web.asking import Answer, ask
+from tests.node.features.guest_hosting.guest_browser import GuestBrowser, move_in
+from tests.node.web.http_client import PageResponse, http_request
 from tests.shell import run_passby
 
 from passby.node.features.guest_hosting.gateway import _takes_room
@@ -42,19 +42,19 @@ HALF = 3 * 2**20
 
 
 @pytest.fixture(scope="module")
-def greedy(ada: Operator) -> MovedIn:
+def greedy(ada: Operator) -> GuestBrowser:
     """A guest that uses up its resources."""
     return ada.take("Max")
 
 
 @pytest.fixture(scope="module")
-def other(ada: Operator) -> MovedIn:
+def other(ada: Operator) -> GuestBrowser:
     """Another guest on the same host."""
     return ada.take("Lea")
 
 
 @pytest.mark.e2e
-def test_no_node_leaves_its_keys_in_a_core_dump(ada: Operator, other: MovedIn) -> None:
+def test_no_node_leaves_its_keys_in_a_core_dump(ada: Operator, other: GuestBrowser) -> None:
     assert other
     for pid in (ada.pid, ada.guests.launcher(), ada.guests.home("Lea").daemon_pid()):
         assert pid
@@ -100,7 +100,7 @@ def test_a_process_within_its_cpu_share_or_its_burst_never_pauses(
 
 @pytest.mark.e2e
 def test_other_guests_answer_while_one_worker_is_frozen(
-    ada: Operator, greedy: MovedIn, other: MovedIn
+    ada: Operator, greedy: GuestBrowser, other: GuestBrowser
 ) -> None:
     pid = ada.wait_for_guest("Max")
     os.kill(pid, signal.SIGSTOP)
@@ -114,7 +114,7 @@ def test_other_guests_answer_while_one_worker_is_frozen(
 class SlowForm:
     """A half-sent offer form with a file upload to a guest's node."""
 
-    def __init__(self, guest: MovedIn) -> None:
+    def __init__(self, guest: GuestBrowser) -> None:
         head = "--end\r\nContent-Disposition: form-data; name="
         parts = [f'{head}"what"\r\n\r\nLamp, free\r\n', f'{head}"more"; filename="a"\r\n\r\n']
         body = "".join(parts).encode() + bytes(2 * HALF) + b"\r\n--end--\r\n"
@@ -142,7 +142,7 @@ class SlowForm:
 
 @pytest.mark.e2e
 def test_a_guest_can_upload_only_one_form_with_photos_at_a_time(
-    ada: Operator, greedy: MovedIn, other: MovedIn
+    ada: Operator, greedy: GuestBrowser, other: GuestBrowser
 ) -> None:
     spool, pid = ada.guests.path / ".uploads", ada.wait_for_guest("Max")
 
@@ -162,16 +162,16 @@ def test_a_guest_can_upload_only_one_form_with_photos_at_a_time(
 
 @pytest.mark.e2e
 def test_rejected_offer_forms_store_a_limited_number_of_photos_and_other_forms_store_none(
-    ada: Operator, greedy: MovedIn
+    ada: Operator, greedy: GuestBrowser
 ) -> None:
-    def send(path: str, *shades: int) -> Answer:
+    def send(path: str, *shades: int) -> PageResponse:
         head = "--end\r\nContent-Disposition: form-data; name="
         parts = [
             f'{head}"photo"; filename="a.png"\r\n\r\n'.encode() + photo(shade) + b"\r\n"
             for shade in shades
         ]
         kind = {"Content-Type": "multipart/form-data; boundary=end", "Cookie": greedy.cookie}
-        return ask(greedy.origin, path, b"".join([*parts, b"--end--\r\n"]), **kind)
+        return http_request(greedy.origin, path, b"".join([*parts, b"--end--\r\n"]), **kind)
 
     def stored_photo_count() -> int:
         return len([*ada.guests.home("Max").pictures_path.glob("*.large.own")])
@@ -212,16 +212,18 @@ def test_text_messages_and_pickup_codes_are_exempt_from_the_storage_quota(
 
 @pytest.mark.e2e
 def test_guessed_links_do_not_lock_out_the_holder_of_a_valid_one(
-    ada: Operator, other: MovedIn
+    ada: Operator, other: GuestBrowser
 ) -> None:
     link = ada.command("add", "Zoe", "--anyway")["link"]
     back = ada.command("add", "Lea")["link"].removeprefix(other.origin)
-    tried = [ask(other.origin, f"/begin/made-up-{number}").status for number in range(200)]
+    tried = [http_request(other.origin, f"/begin/made-up-{number}").status for number in range(200)]
     assert tried.count(404) >= STRANGERS_AT_ONCE
     assert 429 in tried
-    assert ask(other.origin, back, Cookie=other.cookie).status == 303  # this consumes the link
+    assert (
+        http_request(other.origin, back, Cookie=other.cookie).status == 303
+    )  # this consumes the link
     assert move_in(link, "Zoe").get("/").status in {200, 503}
-    again = ask(other.origin, back)
+    again = http_request(other.origin, back)
     assert again.status == 401
     assert "Ask the person who sent it for a new one." in again.page
     assert "passby node open" not in again.page
@@ -229,7 +231,7 @@ def test_guessed_links_do_not_lock_out_the_holder_of_a_valid_one(
 
 @pytest.mark.e2e
 def test_an_import_cannot_exceed_a_guests_listing_limit(
-    ada: Operator, other: MovedIn, tmp_path: Path
+    ada: Operator, other: GuestBrowser, tmp_path: Path
 ) -> None:
     assert other
     file = tmp_path / "shop.csv"
@@ -245,7 +247,7 @@ def test_an_import_cannot_exceed_a_guests_listing_limit(
 
 
 @pytest.mark.e2e
-def test_a_form_submission_waits_for_a_restarting_node(ada: Operator, other: MovedIn) -> None:
+def test_a_form_submission_waits_for_a_restarting_node(ada: Operator, other: GuestBrowser) -> None:
     lea = ada.wait_for_guest("Lea")
     os.kill(lea, signal.SIGKILL)
     wait_for("its end", lambda: ada.guests.home("Lea").daemon_pid() != lea)

@@ -15,7 +15,7 @@ def test_signing_out_ends_every_guest_session_in_that_browser(ada: Operator) -> 
     assert first.get("/").status == 200
 
     response = shared.post("/sign-out")
-    assert response.goes_to == "/"
+    assert response.location == "/"
     assert response.cookie == first.cookie.partition("=")[0] + "="
     assert [browser.get("/").status for browser in (shared, first, second)] == [401] * 3
     assert elsewhere.get("/").status == 200

@@ -90,20 +90,20 @@ def test_import_asks_for_confirmation_for_a_new_file_but_not_for_a_known_file(
         shown = run_with_answer(fresh, capsys, "\n", *words)
         assert "Kite, 3 pc, 7.00 EUR each\n    Green\n  Saw, to borrow for" in shown
     assert not own(fresh, capsys)
-    assert fresh.says(capsys, "watch")["folder"] is None
+    assert fresh.run_json(capsys, "watch")["folder"] is None
     assert "2 added" in run_with_answer(fresh, capsys, "y\n", "import", str(file))
     file.write_text(file.read_text().replace("Kite,3", "Kite,2"))
     assert "Publish these listings?" not in run_with_answer(fresh, capsys, "", "import", str(file))
     assert own(fresh, capsys)["Kite"]["remaining"] == 2
 
     file.write_text(BANK)  # the file name does not make it trusted
-    assert "bank statement" in fresh.refuses(capsys, 4, "import", str(file))
-    assert "bank statement" in fresh.refuses(capsys, 4, "import", str(file), "--again")
-    assert "bank statement" in fresh.says(capsys, "import", str(file), "--dry-run")["doubt"]
+    assert "bank statement" in fresh.run_failing(capsys, 4, "import", str(file))
+    assert "bank statement" in fresh.run_failing(capsys, 4, "import", str(file), "--again")
+    assert "bank statement" in fresh.run_json(capsys, "import", str(file), "--dry-run")["doubt"]
     assert "bank statement" in run_with_answer(fresh, capsys, "n\n", "import", str(file))
     assert "Employer" not in own(fresh, capsys)
-    assert fresh.says(capsys, "import", str(file), "--yes")["new"] == 1
-    assert fresh.says(capsys, "import", str(file))["same"] == 1
+    assert fresh.run_json(capsys, "import", str(file), "--yes")["new"] == 1
+    assert fresh.run_json(capsys, "import", str(file))["same"] == 1
     for _ in range(3):
         run_with_answer(fresh, capsys, "", "import", "--undo", "--yes")
     assert not own(fresh, capsys)
@@ -134,31 +134,31 @@ def test_exported_listings_can_be_reimported_on_the_same_node_and_on_a_new_node(
 ) -> None:
     Image.new("RGB", (60, 40), "red").save(tmp_path / "saw.png")
     for words in (*OFFERS, ("Saw", "--price", "9EUR", "--photo", str(tmp_path / "saw.png"))):
-        anna.says(capsys, "offer", *words)
-    anna.says(capsys, "offer", "Roof bars", "--price", "30EUR")
-    anna.says(capsys, "want", "Ladder", "--price", "20EUR")
-    anna.says(capsys, "want", "Tent", "--price", "20EUR")
+        anna.run_json(capsys, "offer", *words)
+    anna.run_json(capsys, "offer", "Roof bars", "--price", "30EUR")
+    anna.run_json(capsys, "want", "Ladder", "--price", "20EUR")
+    anna.run_json(capsys, "want", "Tent", "--price", "20EUR")
     for name in ("Roof bars", "Tent"):
-        anna.says(capsys, "close", own(anna, capsys)[name]["id"])
-    anna.says(capsys, "change", own(anna, capsys)["Saw"]["id"], "--price", "8EUR")
+        anna.run_json(capsys, "close", own(anna, capsys)[name]["id"])
+    anna.run_json(capsys, "change", own(anna, capsys)["Saw"]["id"], "--price", "8EUR")
     before = own(anna, capsys)
-    table = anna.shows(capsys, "export", "--csv")
-    anna.says(capsys, "export", "everything", str(tmp_path / "copy"))
+    table = anna.run_text(capsys, "export", "--csv")
+    anna.run_json(capsys, "export", "everything", str(tmp_path / "copy"))
     tables = tmp_path / "copy" / "tables"
     written = {
         "plain.csv": table,
         "german.csv": saved_in_germany(table),
         "column.csv": saved_in_one_column(table),
-        "lots.jsonld": anna.shows(capsys, "export"),
+        "lots.jsonld": anna.run_text(capsys, "export"),
     }
     for name, text in written.items():
         (tmp_path / name).write_text(text, encoding="utf-8")
     for file in (*map(tmp_path.joinpath, written), tables / "offers.csv"):
-        done = anna.says(capsys, "import", str(file), "--dry-run")
+        done = anna.run_json(capsys, "import", str(file), "--dry-run")
         assert (done["same"], done["taken"], done["ended"]) == (5, 5, 0), (file, done)
 
     for name in ("offers", "requests"):
-        fresh.says(capsys, "import", str(tables / f"{name}.csv"))
+        fresh.run_json(capsys, "import", str(tables / f"{name}.csv"))
     after = own(fresh, capsys)
     assert after.keys() == {"Drill", "Eggs", "007", "Oil", "Saw", "Ladder"}
     assert len(after["Saw"]["pictures"]) == 1
@@ -166,10 +166,12 @@ def test_exported_listings_can_be_reimported_on_the_same_node_and_on_a_new_node(
         if lot["trusted_until_ms"]:  # the table stores whole seconds
             before[name]["trusted_until_ms"] -= before[name]["trusted_until_ms"] % 1000
         assert {key for key in lot if lot[key] != before[name][key]} <= APART, name
-    assert "your private alerts" in fresh.refuses(capsys, 2, "import", str(tables / "wishes.csv"))
+    assert "your private alerts" in fresh.run_failing(
+        capsys, 2, "import", str(tables / "wishes.csv")
+    )
 
     (tmp_path / "plain.csv").write_text(table.replace("4.00 EUR", "5.00 EUR"), encoding="utf-8")
-    assert anna.says(capsys, "import", str(tmp_path / "plain.csv"))["changed"] == 1
+    assert anna.run_json(capsys, "import", str(tmp_path / "plain.csv"))["changed"] == 1
     assert own(anna, capsys)["007"]["trusted_until_ms"] == after["007"]["trusted_until_ms"]
 
 
@@ -182,11 +184,11 @@ def test_an_exported_inventory_is_imported_as_items_and_not_as_listings(
     file.write_text(
         f"name,amount,place,paid,note,photo\nFlour,1500 g,Cellar/Shelf,2.50 EUR,dry,{photo}"
     )
-    anna.says(capsys, "thing", "import", str(file))
-    anna.says(capsys, "export", "everything", str(tmp_path / "copy"))
+    anna.run_json(capsys, "thing", "import", str(file))
+    anna.run_json(capsys, "export", "everything", str(tmp_path / "copy"))
     table = str(tmp_path / "copy" / "tables" / "belongings.csv")
-    assert "not a list of offers" in fresh.refuses(capsys, 4, "import", table)
-    (thing,) = fresh.says(capsys, "thing", "import", table)["examples"]
+    assert "not a list of offers" in fresh.run_failing(capsys, 4, "import", table)
+    (thing,) = fresh.run_json(capsys, "thing", "import", table)["examples"]
     notes = thing["notes"]
     assert (thing["amount"], notes["paid_minor"], notes["text"]) == (1500, 250, "dry")
     assert notes["place"] == ["Cellar", "Shelf"]
@@ -198,7 +200,7 @@ def test_a_commute_is_learnt_from_gps_tracks_in_separate_files(
     anna: Neighbour, capsys: Capture, tmp_path: Path
 ) -> None:
     def learnt(*words: object) -> list[int]:
-        found = anna.says(capsys, "commute", *map(str, words))["commutes"]
+        found = anna.run_json(capsys, "commute", *map(str, words))["commutes"]
         return [one["trips"] for one in found]
 
     for day in range(1, 6):
@@ -236,7 +238,7 @@ def test_the_import_prompt_lists_the_photos_and_skips_those_outside_the_files_fo
     assert "5 photos were skipped" in run_with_answer(fresh, capsys, "y\n", *words)
     lots = own(fresh, capsys).items()
     assert [name for name, lot in lots if "Vase" in name and lot["pictures"]] == ["Vase 5"]
-    fresh.says(capsys, "import", "--undo")
+    fresh.run_json(capsys, "import", "--undo")
     assert "Publish these listings?" in run_with_answer(
         fresh, capsys, "n\n", *words
     )  # after an undo, the file is new again
@@ -247,7 +249,7 @@ def test_a_table_over_the_row_limit_is_refused_before_it_is_fully_read(
 ) -> None:
     file = tmp_path / "nails.csv"
     file.write_text("name,price\nTack,1 EUR\n")
-    anna.says(capsys, "import", str(file))
+    anna.run_json(capsys, "import", str(file))
     file.write_text("name,price\n" + "".join(f"Nail {at},1 EUR\n" for at in range(STOCK_ROWS_MAX)))
     read = RowReader.read
 
@@ -258,21 +260,21 @@ def test_a_table_over_the_row_limit_is_refused_before_it_is_fully_read(
 
     monkeypatch.setattr(RowReader, "read", until_broken_off)
     assert "this file has about 15,000." in run_with_answer(anna, capsys, "", "import", str(file))
-    anna.says(capsys, "import", "--undo")
+    anna.run_json(capsys, "import", "--undo")
 
 
 def test_renaming_a_sensor_keeps_its_linked_item_and_its_public_key(
     anna: Neighbour, capsys: Capture, tmp_path: Path
 ) -> None:
     def sensor_settings(*words: str) -> tuple[str, bool, bytes | None]:
-        anna.says(capsys, "sensor", "add", "shelf", *words)
+        anna.run_json(capsys, "sensor", "add", "shelf", *words)
         with closing(sqlite3.connect(anna.path / "series.db")) as db:
             (raw,) = db.execute("SELECT said FROM sensors").fetchone()
         kept = msgspec.msgpack.decode(raw, type=SensorSettings)
         return kept.title, kept.thing is not None, kept.key
 
     (tmp_path / "things.csv").write_text("name,amount\nVinegar,1 l\n")
-    anna.says(capsys, "thing", "import", str(tmp_path / "things.csv"))
+    anna.run_json(capsys, "thing", "import", str(tmp_path / "things.csv"))
     key = SigningKey(bytes(32)).public
     sensor_settings("--measures", "level", "--thing", "vinegar", "--key", key.hex())
     assert sensor_settings("--name", "Jar") == ("Jar", True, key)
@@ -291,10 +293,10 @@ def test_the_prompt_lists_skipped_rows_and_reimporting_an_export_is_a_no_op(
     assert "sold out or hidden: 1\n" in shown
     assert "\n  line 4: " in shown
     mug = own(fresh, capsys)["Mug"]
-    title, *rows = fresh.shows(capsys, "export", "--csv").splitlines()
+    title, *rows = fresh.run_text(capsys, "export", "--csv").splitlines()
     copy.write_text("\n".join([title, *(row for row in rows if ",Mug," in row)]))
     for table in (copy, copy, file):
         fresh.code("import", str(table))
         assert own(fresh, capsys)["Mug"]["entry"] == mug["entry"]
     copy.write_text(copy.read_text().replace(",52.3", ",52.4"))
-    assert fresh.says(capsys, "import", str(copy))["changed"] == 1
+    assert fresh.run_json(capsys, "import", str(copy))["changed"] == 1

@@ -52,8 +52,8 @@ def test_an_invalid_photo_does_not_block_an_import(
     (tmp_path / "lamp.jpg").write_text("no photo")
     table = tmp_path / "lamps.csv"
     table.write_text("name,price,photo\nLamp,5EUR,lamp.jpg\nChair,6EUR,\n")
-    assert anna.says(capsys, "import", str(table))["new"] == 2
-    assert anna.says(capsys, "import", "--undo")["closed"] == 2
+    assert anna.run_json(capsys, "import", str(table))["new"] == 2
+    assert anna.run_json(capsys, "import", "--undo")["closed"] == 2
 
 
 def test_an_import_resumes_after_the_node_is_killed_and_can_be_undone(
@@ -74,15 +74,15 @@ def test_an_import_resumes_after_the_node_is_killed_and_can_be_undone(
     until(lambda: home.daemon_pid() is None)
     assert anna.up()[0] == 0
 
-    plan = anna.says(capsys, "import", str(table), "--dry-run")
+    plan = anna.run_json(capsys, "import", str(table), "--dry-run")
     assert plan["new"] + plan["same"] == ROWS
-    done = anna.says(capsys, "import", str(table))
+    done = anna.run_json(capsys, "import", str(table))
     assert (done["new"], done["same"]) == (plan["new"], plan["same"])
     assert on_offer(home) == ROWS
-    assert anna.says(capsys, "import", str(table))["same"] == ROWS
+    assert anna.run_json(capsys, "import", str(table))["same"] == ROWS
 
-    told = anna.says(capsys, "import", "--undo", "--dry-run")
+    told = anna.run_json(capsys, "import", "--undo", "--dry-run")
     assert (told["closed"], told["kept"]) == (ROWS, [])
-    assert "Undid" in anna.shows(capsys, "undo", "import")
+    assert "Undid" in anna.run_text(capsys, "undo", "import")
     assert not on_offer(home)
-    assert "no import" in anna.refuses(capsys, 4, "import", "--undo")
+    assert "no import" in anna.run_failing(capsys, 4, "import", "--undo")

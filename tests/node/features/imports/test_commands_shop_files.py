@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, at_terminal
+from tests.node.cli.neighbours import Capture, Neighbour, run_in_terminal
 
 from passby.node.cli import run
 
@@ -27,7 +27,7 @@ def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Neighbour]:
 
 
 def on_offer(anna: Neighbour, capsys: Capture) -> dict[str, tuple[int, int]]:
-    lots = anna.says(capsys, "book", "--own")["lots"]
+    lots = anna.run_json(capsys, "book", "--own")["lots"]
     return {one["name"]: (one["remaining"], one["price"]["minor"]) for one in lots}
 
 
@@ -64,16 +64,16 @@ def test_successive_shop_files_add_change_and_close_listings(
 
     assert "Closed 1 listing" in run_cli(anna, capsys, "import", str(tuesday), "--all-of-it")
     assert "Top" not in on_offer(anna, capsys)
-    anna.says(capsys, "close", "Yoyo")
+    anna.run_json(capsys, "close", "Yoyo")
     assert "you closed them or they sold out: 1." in run_cli(anna, capsys, "import", str(tuesday))
-    anna.says(capsys, "resume", "Yoyo")
-    assert anna.says(capsys, "import", str(tuesday))["off"] == 0
+    anna.run_json(capsys, "resume", "Yoyo")
+    assert anna.run_json(capsys, "import", str(tuesday))["off"] == 0
 
-    asked = at_terminal(anna, "import --undo", "y")
+    asked = run_in_terminal(anna, "import --undo", "y")
     assert "Undo the import of products of tuesday.csv" in asked
     assert "Black kite" in on_offer(anna, capsys)
     assert on_offer(anna, capsys)["White kite"] == (4, 800)
-    assert anna.says(capsys, "import", "--undo")["file"] == str(monday)
+    assert anna.run_json(capsys, "import", "--undo")["file"] == str(monday)
     assert "Black kite" not in on_offer(anna, capsys)
 
 
@@ -82,7 +82,7 @@ def test_listing_export_includes_every_offer_when_there_are_over_a_thousand(
 ) -> None:
     table = tmp_path / "jars.csv"
     table.write_text(HEAD + "".join(f"Jar {number},3,2 EUR\n" for number in range(1100)))
-    anna.says(capsys, "import", str(table))
+    anna.run_json(capsys, "import", str(table))
     lines = run_cli(anna, capsys, "export", "--csv").splitlines()
     assert len({line for line in lines if "Jar " in line}) == 1100
-    anna.says(capsys, "import", "--undo")
+    anna.run_json(capsys, "import", "--undo")

@@ -57,9 +57,9 @@ def test_sending_product_names_in_advance_does_not_change_the_imported_listings(
     table = tmp_path / "shop.csv"
     with table.open("w", newline="") as file:
         csv.writer(file).writerows([("name", "price"), *((name, "2EUR") for name in CATEGORIES)])
-    assert anna.says(capsys, "import", str(table), "--yes")["new"] == len(CATEGORIES)
+    assert anna.run_json(capsys, "import", str(table), "--yes")["new"] == len(CATEGORIES)
     with closing(SqliteReader.open(Home.open(anna.path).database_path)) as reader:
         offers = [said_in(reader.record(place.id)) for place in reader.opened(0)]
-    anna.says(capsys, "import", "--undo")
+    anna.run_json(capsys, "import", "--undo")
     assert sent == announced
     assert {offer.name: offer.category for offer in offers} == CATEGORIES

@@ -19,11 +19,11 @@ def test_grocy_csv_files_can_be_previewed_imported_without_duplicates_and_undone
     stock.write_text("id,product_id,amount,stock_id\n1,7,3,a1\n")
     products.write_text("id,name,qu_id_stock\n7,Soap,2\n")
     files = str(stock), str(products)
-    seen = anna.says(capsys, "thing", "import", *files, "--dry-run")
+    seen = anna.run_json(capsys, "thing", "import", *files, "--dry-run")
     assert (seen["program"], seen["new"], seen["added"]) == ("Grocy", 1, 0)
-    assert anna.says(capsys, "thing", "import", *files)["added"] == 1
-    assert anna.says(capsys, "thing", "import", *files)["added"] == 0
-    assert anna.says(capsys, "thing", "import", "--undo")["erased"] == 1
+    assert anna.run_json(capsys, "thing", "import", *files)["added"] == 1
+    assert anna.run_json(capsys, "thing", "import", *files)["added"] == 0
+    assert anna.run_json(capsys, "thing", "import", "--undo")["erased"] == 1
 
 
 def test_a_running_homebox_is_read_with_an_api_key(
@@ -34,5 +34,5 @@ def test_a_running_homebox_is_read_with_an_api_key(
     key.write_text(f"{KEY}\n")
     with program(homebox) as (url, _):
         words = "thing", "import", url, "--key-file", str(key)
-        assert "--allow-local" in anna.refuses(capsys, 2, *words)
-        assert anna.says(capsys, *words, "--at-home", "--dry-run")["program"] == "Homebox"
+        assert "--allow-local" in anna.run_failing(capsys, 2, *words)
+        assert anna.run_json(capsys, *words, "--at-home", "--dry-run")["program"] == "Homebox"

@@ -11,8 +11,8 @@ from typing import Final
 import pytest
 from tests.node.features.guest_hosting.conftest import Operator
 from tests.node.features.guest_hosting.guest_browser import move_in
-from tests.node.web.asking import Answer, ask
-from tests.node.web.browsers import Browser, listed, words
+from tests.node.web.browsers import Browser, page_text, publish_listing
+from tests.node.web.http_client import PageResponse, http_request
 
 from passby.node.features.invitations.installer_packages import Packages
 from passby.node.features.invitations.pages import DOWNLOADS_PER_HOUR
@@ -46,8 +46,8 @@ def gateway_origin(ada: Operator) -> str:
     return f"http://{ada.home.config().guests}"
 
 
-def open_link(ada: Operator, link: str, form: dict[str, str] | None = None) -> Answer:
-    return ask(gateway_origin(ada), link.removeprefix(ORIGIN), form, **LED)
+def open_link(ada: Operator, link: str, form: dict[str, str] | None = None) -> PageResponse:
+    return http_request(gateway_origin(ada), link.removeprefix(ORIGIN), form, **LED)
 
 
 @pytest.mark.e2e
@@ -55,7 +55,7 @@ def test_the_invitation_page_shows_offers_and_serves_the_installer_named_in_the_
     ada: Operator,
 ) -> None:
     owner, data = Browser(ada), b"!<arch> all of passby"
-    listed(owner, name="Ladder <b>")
+    publish_listing(owner, name="Ladder <b>")
     (ada.home.path / "packages").mkdir()
     for name in (NAME, "notes.txt"):
         (ada.home.path / "packages" / name).write_bytes(data)
@@ -65,7 +65,7 @@ def test_the_invitation_page_shows_offers_and_serves_the_installer_named_in_the_
     page = open_link(ada, made["page"])
     assert "Ladder &lt;b&gt;" in page.page
     ways = ("Ladder", "Sign up for free", "Double-click", "Install from the command line")
-    assert sorted(ways, key=words(page).index) == list(ways)
+    assert sorted(ways, key=page_text(page).index) == list(ways)
     assert open_link(ada, f"{made['page']}/{NAME}").page == data.decode()
     assert owner.get(f"/invite/package/{NAME}").page == data.decode()
     assert open_link(ada, f"{made['page']}/notes.txt").status == 404
@@ -81,14 +81,14 @@ def test_an_unknown_link_reveals_nothing_and_allows_no_signup(ada: Operator) -> 
     page = ada.get("/v1/invitation")["page"]
     wrong = page[:-1] + ("A" if page[-1] != "A" else "B")
     assert open_link(ada, wrong).status == 404
-    assert "Ada" not in words(open_link(ada, wrong))
+    assert "Ada" not in page_text(open_link(ada, wrong))
     assert open_link(ada, f"{wrong}/begin", {}).status == 403
 
 
 @pytest.mark.e2e
 def test_an_invitation_admits_one_guest_regardless_of_their_name(ada: Operator) -> None:
     page = ada.get("/v1/invitation")["page"]
-    first, second = (open_link(ada, f"{page}/begin", {"thing": "x"}).goes_to for _ in range(2))
+    first, second = (open_link(ada, f"{page}/begin", {"thing": "x"}).location for _ in range(2))
     assert open_link(ada, first).status == 404
     cleo = move_in(gateway_origin(ada) + second, "Cleo / Tom", **LED)
     assert open_link(ada, f"{page}/begin", {}).status == 403
@@ -97,19 +97,22 @@ def test_an_invitation_admits_one_guest_regardless_of_their_name(ada: Operator) 
     assert re.fullmatch("Invited [0-9a-f]+", name)
 
     # A guest cannot submit a recovery phrase or a full backup.
-    assert ask(gateway_origin(ada), "/node/restore", {}, Cookie=cleo.cookie, **LED).status == 403
+    assert (
+        http_request(gateway_origin(ada), "/node/restore", {}, Cookie=cleo.cookie, **LED).status
+        == 403
+    )
     assert (
         "Page not found"
-        in ask(gateway_origin(ada), "/node/lost/ab", Cookie=cleo.cookie, **LED).page
+        in http_request(gateway_origin(ada), "/node/lost/ab", Cookie=cleo.cookie, **LED).page
     )
 
     # A guest's invitations lead to the host's public signup page, not to the guest's node.
-    shown = ask(gateway_origin(ada), "/invite", Cookie=cleo.cookie, **LED).page
+    shown = http_request(gateway_origin(ada), "/invite", Cookie=cleo.cookie, **LED).page
     (hers,) = re.findall(r">(https://elm.example/hello/[^#]+)#passby://join/", shown)
-    assert "Cleo / Tom has invited you" in words(open_link(ada, hers))
+    assert "Cleo / Tom has invited you" in page_text(open_link(ada, hers))
     assert "passby://" not in open_link(ada, hers).page
     assert (
-        open_link(ada, f"{hers}/begin", {"thing": "ab" * 32}).goes_to == f"/come?thing={'ab' * 32}"
+        open_link(ada, f"{hers}/begin", {"thing": "ab" * 32}).location == f"/come?thing={'ab' * 32}"
     )
 
 

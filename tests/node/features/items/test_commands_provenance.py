@@ -7,7 +7,7 @@ import json
 from pathlib import Path
 
 import pytest
-from tests.node.cli.neighbours import Capture, Neighbour, Pair, finds, told
+from tests.node.cli.neighbours import Capture, Neighbour, Pair, cli_output, wait_for_listing
 from tests.polling import until
 
 from passby.node.cli import run
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.e2e
 
 
 def minted(maker: Neighbour, capsys: Capture, folder: Path, line: str) -> list[dict[str, str]]:
-    told(maker, capsys, f"maker mint {line} --out {folder / 'codes.csv'}")
+    cli_output(maker, capsys, f"maker mint {line} --out {folder / 'codes.csv'}")
     with (folder / "codes.csv").open(newline="") as file:
         return list(csv.DictReader(file))
 
@@ -32,14 +32,14 @@ def test_a_makers_label_code_includes_the_amount_and_fits_in_a_small_qr_code(
     assert len(first["short_code"]) <= 251  # a QR code of 61 modules with 15% error correction
     assert "#p=" in second["code"]  # the form that programs and older nodes read
     for code in (first["short_code"], second["code"]):
-        bottle = bo.says(capsys, "thing", "add", code)
+        bottle = bo.run_json(capsys, "thing", "add", code)
         assert (bottle["product"]["name"], bottle["amount"]) == ("syrup", 500)
-        assert bo.says(capsys, "thing", "split", bottle["id"], "200 ml")["amount"] == 200
+        assert bo.run_json(capsys, "thing", "split", bottle["id"], "200 ml")["amount"] == 200
     fish = minted(anna, capsys, tmp_path, "2 trouts --gtin 4006381333931 --use-by 2030-03-31")
     assert "?17=300331" in fish[0]["link"]
-    assert "use by" in bo.shows(capsys, "thing", "scan", fish[0]["link"])
-    assert "No product name was found" in bo.refuses(capsys, 2, "thing", "add", fish[0]["link"])
-    assert bo.says(capsys, "thing", "add", "trout", fish[0]["link"])["product"]["serial"] == "1"
+    assert "use by" in bo.run_text(capsys, "thing", "scan", fish[0]["link"])
+    assert "No product name was found" in bo.run_failing(capsys, 2, "thing", "add", fish[0]["link"])
+    assert bo.run_json(capsys, "thing", "add", "trout", fish[0]["link"])["product"]["serial"] == "1"
 
 
 def test_a_recall_is_shown_before_the_item_is_offered_or_requested(
@@ -47,24 +47,24 @@ def test_a_recall_is_shown_before_the_item_is_offered_or_requested(
 ) -> None:
     anna, bo = pair
     jar, _ = minted(anna, capsys, tmp_path, "2 jars of honey --batch H")
-    bo.says(capsys, "thing", "add", jar["code"])
-    told(anna, capsys, "maker recall --batch H Glass splinters.")
+    bo.run_json(capsys, "thing", "add", jar["code"])
+    cli_output(anna, capsys, "maker recall --batch H Glass splinters.")
     recall = "Anna has recalled this item: Glass splinters."
-    until(lambda: recall in told(bo, capsys, "thing show honey"))
-    assert recall in bo.refuses(capsys, 2, "thing", "offer", "honey", "4 euro")
-    lot = bo.says(capsys, "thing", "offer", "honey", "4 euro", "--anyway")
+    until(lambda: recall in cli_output(bo, capsys, "thing show honey"))
+    assert recall in bo.run_failing(capsys, 2, "thing", "offer", "honey", "4 euro")
+    lot = bo.run_json(capsys, "thing", "offer", "honey", "4 euro", "--anyway")
     assert lot["lot"]["text"] == recall
-    assert "recalled" in told(bo, capsys, "thing list honey")
-    until(lambda: f"listing remove {lot['id'][:8]}" in told(bo, capsys, "thing notices"))
-    finds(anna, capsys, "honey")
-    history = told(anna, capsys, f"thing history {lot['id'][:8]}")
+    assert "recalled" in cli_output(bo, capsys, "thing list honey")
+    until(lambda: f"listing remove {lot['id'][:8]}" in cli_output(bo, capsys, "thing notices"))
+    wait_for_listing(anna, capsys, "honey")
+    history = cli_output(anna, capsys, f"thing history {lot['id'][:8]}")
     assert recall in history
     assert "Anna, has only confirmed that serial number 1 exists." in history
     assert "roven" not in history
-    assert "(recalled) " in told(anna, capsys, "find honey")
+    assert "(recalled) " in cli_output(anna, capsys, "find honey")
     for asking in (["buy", "honey", "--yes"], ["propose", "honey"]):
-        assert recall in anna.refuses(capsys, 2, *asking)
-    assert anna.says(capsys, "buy", "honey", "--yes", "--anyway")["state"] == "PROPOSED"
+        assert recall in anna.run_failing(capsys, 2, *asking)
+    assert anna.run_json(capsys, "buy", "honey", "--yes", "--anyway")["state"] == "PROPOSED"
 
 
 def test_an_item_with_a_copied_serial_code_is_flagged_and_the_makers_original_is_not(
@@ -72,44 +72,50 @@ def test_an_item_with_a_copied_serial_code_is_flagged_and_the_makers_original_is
 ) -> None:
     anna, bo = pair
     (jar,) = minted(anna, capsys, tmp_path, "--serials 1 --name mustard --batch M --keep")
-    bo.says(capsys, "thing", "add", jar["code"])
+    bo.run_json(capsys, "thing", "add", jar["code"])
     for one in pair:
-        told(one, capsys, "thing offer mustard 4 euro")
-    until(lambda: "Anna is offering this exact item too." in told(bo, capsys, "thing show mustard"))
-    finds(anna, capsys, "mustard")
+        cli_output(one, capsys, "thing offer mustard 4 euro")
+    until(
+        lambda: (
+            "Anna is offering this exact item too." in cli_output(bo, capsys, "thing show mustard")
+        )
+    )
+    wait_for_listing(anna, capsys, "mustard")
     assert run(["buy", "mustard", "--yes", "--home", str(anna.path)]) == 2
     assert "this exact item" in capsys.readouterr().err
-    assert "(offered twice) mustard" in told(anna, capsys, "find mustard")
-    genuine = told(bo, capsys, "thing history mustard")
+    assert "(offered twice) mustard" in cli_output(anna, capsys, "find mustard")
+    genuine = cli_output(bo, capsys, "thing history mustard")
     assert "number 1 is genuine, and the item's history starts with Anna" in genuine
     assert "this exact item" not in genuine
-    assert told(bo, capsys, "find mustard").count("twice") == 1  # only Bo's own listing is flagged
+    assert (
+        cli_output(bo, capsys, "find mustard").count("twice") == 1
+    )  # only Bo's own listing is flagged
     # Non-interactive use is not prompted.
-    assert anna.says(capsys, "buy", "mustard", "--yes")["state"] == "PROPOSED"
+    assert anna.run_json(capsys, "buy", "mustard", "--yes")["state"] == "PROPOSED"
 
 
 def test_a_history_imported_from_a_file_is_labelled_as_imported(
     pair: Pair, capsys: Capture, tmp_path: Path
 ) -> None:
     anna, bo = pair
-    told(anna, capsys, "thing add drill, bought 12 march 2024")
+    cli_output(anna, capsys, "thing add drill, bought 12 march 2024")
     for line in ("lose drill", "find drill", "mend drill new plug --when 2025-01-02"):
-        told(anna, capsys, f"thing {line}")
-    own = told(anna, capsys, "thing show drill")
+        cli_output(anna, capsys, f"thing {line}")
+    own = cli_output(anna, capsys, "thing show drill")
     assert "2024-03-12" in own
     assert own.index("mended") < own.index("lost")
     file = str(tmp_path / "my drill.json")
-    anna.says(capsys, "thing", "export", "drill", file)
-    bo.says(capsys, "thing", "import", file)
-    told(bo, capsys, "thing offer drill 5 euro")
-    finds(anna, capsys, "drill")
-    history = told(anna, capsys, "thing history drill")
+    anna.run_json(capsys, "thing", "export", "drill", file)
+    bo.run_json(capsys, "thing", "import", file)
+    cli_output(bo, capsys, "thing offer drill 5 euro")
+    wait_for_listing(anna, capsys, "drill")
+    history = cli_output(anna, capsys, "thing history drill")
     assert all(word in history for word in ("imported from a file", "lost", "found again"))
     assert "one owner" not in history
 
-    signed = anna.says(capsys, "thing", "export", "drill", "--as", "untp", "--signed")
+    signed = anna.run_json(capsys, "thing", "export", "drill", "--as", "untp", "--signed")
     signed["credentialSubject"]["name"] = "Golden hammer"
     Path(file).write_text(json.dumps(signed), encoding="utf-8")
-    assert "The signature is invalid" in bo.shows(capsys, "thing", "import", file)
+    assert "The signature is invalid" in bo.run_text(capsys, "thing", "import", file)
     (tmp_path / "my stock.csv").write_text("name,amount\nnails,3\n", encoding="utf-8")
-    assert bo.says(capsys, "thing", "import", str(tmp_path / "my stock.csv"))["added"] == 1
+    assert bo.run_json(capsys, "thing", "import", str(tmp_path / "my stock.csv"))["added"] == 1

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.ledger.item_provenance import check, read_history, title_lies
@@ -28,29 +28,31 @@ FLUID = Product(name="Brake fluid DOT 4", unit=Unit.MILLILITRE, batch="L7")
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
-async def offered(giver: Household, thing: OwnThing) -> bytes:
+async def offer_item(giver: Household, thing: OwnThing) -> bytes:
     entry = await giver.things.publish(thing)
     return await giver.list(thing=entry.hex(), amount=thing.life.amount)
 
 
-async def handed(giver: Household, taker: Household, lot: bytes, amount: int) -> bytes:
+async def trade_until_handover(
+    giver: Household, taker: Household, lot: bytes, amount: int
+) -> bytes:
     """Trade `amount` of a listing up to the handover, and return the trade id."""
     await eventually(lambda: taker.has_lot(lot))
     trade = (await taker.participant.trading.trade_service.propose(lot, amount)).id
-    await giver.sees(trade, TradeState.PROPOSED)
+    await giver.wait_for_trade(trade, TradeState.PROPOSED)
     await giver.participant.trading.trade_service.accept(trade)
-    await taker.sees(trade, TradeState.CONFIRMED)
-    await giver.sees(trade, TradeState.CONFIRMED)
+    await taker.wait_for_trade(trade, TradeState.CONFIRMED)
+    await giver.wait_for_trade(trade, TradeState.CONFIRMED)
     await giver.participant.trading.trade_service.handover(trade, taker.code(trade), None)
-    await taker.sees(trade, TradeState.IN_CUSTODY)
+    await taker.wait_for_trade(trade, TradeState.IN_CUSTODY)
     return trade
 
 
-async def got(home: Household) -> OwnThing:
+async def wait_for_item(home: Household) -> OwnThing:
     def here() -> list[OwnThing]:
         return [one for one in home.things.every() if one.is_here]
 
@@ -61,20 +63,20 @@ async def got(home: Household) -> OwnThing:
 async def reprocess_trades(*homes: Household) -> None:
     """Make the nodes reprocess all their trades, as they do at startup."""
     for home in homes:
-        hands = home.changing_hands
+        hands = home.ownership_transfers
         for trade in home.participant.trading.trade_service.trades():
             await hands._settle(trade)
 
 
 @pytest.mark.slow
 async def test_an_item_passes_between_owners_with_its_history(lane: Street) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
     bottle = await ann.things.happened(bottle, ItemEventKind.OPENED)
-    await handed(ann, ben, await offered(ann, bottle), 946)
-    at_bens = await got(ben)
-    await handed(ben, cem, await offered(ben, at_bens), 946)
-    at_cems = await got(cem)
+    await trade_until_handover(ann, ben, await offer_item(ann, bottle), 946)
+    at_bens = await wait_for_item(ben)
+    await trade_until_handover(ben, cem, await offer_item(ben, at_bens), 946)
+    at_cems = await wait_for_item(cem)
     assert at_cems.id == bottle.id
     assert (at_cems.life.owners, at_cems.life.product) == (3, FLUID)
     for home in (ann, ben):
@@ -87,10 +89,10 @@ async def test_an_item_passes_between_owners_with_its_history(lane: Street) -> N
 
 
 async def test_a_sold_part_of_an_item_becomes_a_separate_item(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
-    await handed(ann, ben, await offered(ann, bottle), 473)
-    half = await got(ben)
+    await trade_until_handover(ann, ben, await offer_item(ann, bottle), 473)
+    half = await wait_for_item(ben)
     assert half.id != bottle.id
     await eventually(lambda: ann.things.get(bottle.id).life.amount == 473)
     assert half.life.amount == 473
@@ -99,10 +101,10 @@ async def test_a_sold_part_of_an_item_becomes_a_separate_item(lane: Street) -> N
 async def test_the_owners_other_device_can_continue_a_received_items_history(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
-    await handed(ann, ben, await offered(ann, bottle), 946)
-    at_bens = await got(ben)
+    await trade_until_handover(ann, ben, await offer_item(ann, bottle), 946)
+    at_bens = await wait_for_item(ben)
     later = await lane.open("ben's next", of=ben)
     await later.join(ann, ben)
     await eventually(lambda: later.participant.chains.head_seq(ben.author))
@@ -118,10 +120,10 @@ async def test_the_owners_other_device_can_continue_a_received_items_history(
 
 @pytest.mark.slow
 async def test_a_returned_item_is_back_in_the_sellers_inventory(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
-    trade = await handed(ann, ben, await offered(ann, bottle), 946)
-    await got(ben)
+    trade = await trade_until_handover(ann, ben, await offer_item(ann, bottle), 946)
+    await wait_for_item(ben)
     await eventually(lambda: not ann.things.get(bottle.id).is_here)
     code = ann.participant.trading.trade_service.return_code(
         ann.participant.trading.trade_service.trade(trade), also_kept=True
@@ -139,20 +141,20 @@ async def test_a_returned_item_is_back_in_the_sellers_inventory(lane: Street) ->
 
 
 async def test_a_deleted_item_is_not_recreated_from_its_trade(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
-    await handed(ann, ben, await offered(ann, bottle), 946)
-    await ben.things.forget([await got(ben)])
+    await trade_until_handover(ann, ben, await offer_item(ann, bottle), 946)
+    await ben.things.forget([await wait_for_item(ben)])
     await reprocess_trades(ben)
     assert list(ben.things.every()) == []
 
 
 @pytest.mark.slow
 async def test_returning_a_merged_item_returns_only_the_purchased_amount(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
-    trade = await handed(ann, ben, await offered(ann, bottle), 946)
-    came = await got(ben)
+    trade = await trade_until_handover(ann, ben, await offer_item(ann, bottle), 946)
+    came = await wait_for_item(ben)
     (more,) = await ben.things.add([ThingDraft(product=FLUID, amount=2000)])
     mixed = await ben.things.merge(came, more)
     code = ann.participant.trading.trade_service.return_code(
@@ -166,7 +168,7 @@ async def test_returning_a_merged_item_returns_only_the_purchased_amount(lane: S
 
 
 async def test_a_forged_history_is_distinguished_from_an_unavailable_one(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
     entry = await ann.things.publish(bottle)
     true = await ann.things.history(entry)
@@ -188,10 +190,10 @@ async def test_a_forged_history_is_distinguished_from_an_unavailable_one(lane: S
 
 @pytest.mark.slow
 async def test_relisting_an_item_cannot_sell_it_twice(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
-    lot = await offered(ann, bottle)
-    trade = await handed(ann, ben, lot, 946)
+    lot = await offer_item(ann, bottle)
+    trade = await trade_until_handover(ann, ben, lot, 946)
     await eventually(lambda: not ann.things.get(bottle.id).is_here)
 
     def named(offer: bytes) -> tuple[bytes, ...]:
@@ -209,7 +211,7 @@ async def test_relisting_an_item_cannot_sell_it_twice(lane: Street) -> None:
     await eventually(lambda: ann.things.get(bottle.id).is_here)
     again = await ann.list(thing=first.hex())
     assert named(again) not in ((), (first,))
-    await handed(ann, ben, again, 946)
+    await trade_until_handover(ann, ben, again, 946)
     entries = [
         record.entry
         for home in (ann, ben)
@@ -220,9 +222,9 @@ async def test_relisting_an_item_cannot_sell_it_twice(lane: Street) -> None:
 
 
 async def test_another_persons_item_cannot_be_offered(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
-    lot = await offered(ann, bottle)
+    lot = await offer_item(ann, bottle)
     await eventually(lambda: ben.has_lot(lot))
     record = ben.participant.chains.reader.record(lot)
     assert record is not None
@@ -235,7 +237,7 @@ async def test_another_persons_item_cannot_be_offered(lane: Street) -> None:
 
 @pytest.mark.slow
 async def test_forwarded_history_requests_are_rate_limited(lane: Street) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     asked: list[bytes] = []
 
     async def none_of(entry: bytes) -> None:

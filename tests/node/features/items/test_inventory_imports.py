@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 import pytest
-from tests.node.networks import MemoryMaker
+from tests.node.networks import MemoryNetworkFactory
 from tests.node.street import Household, street
 
 from passby.node.features.items.document_import_export import ThingImports
@@ -17,8 +17,8 @@ from passby.protocol.item_events import ItemEventKind
 
 @pytest.fixture
 async def ann() -> AsyncIterator[Household]:
-    async with street(MemoryMaker()) as here:
-        (home,) = await here.settle("ann")
+    async with street(MemoryNetworkFactory()) as here:
+        (home,) = await here.start_connected("ann")
         yield home
 
 

@@ -6,8 +6,8 @@ import json
 from typing import Any
 
 import pytest
-from tests.node.web.asking import Answer, ask
-from tests.node.web.browsers import Browser, words
+from tests.node.web.browsers import Browser, page_text
+from tests.node.web.http_client import PageResponse, http_request
 
 from passby.node.features.items.pages import SCANS_AT_ONCE
 from passby.node.lab.demo.local_cluster import LocalNode
@@ -28,20 +28,20 @@ def added(home: LocalNode, shown: list[str] | None = None, **product: Any) -> st
 
 
 @pytest.fixture(scope="module")
-def origin(both: tuple[Browser, Browser]) -> str:
+def origin(browser_pair: tuple[Browser, Browser]) -> str:
     """Return the LAN origin of Anna's web UI."""
-    return f"http://{both[0].home.get('/v1/passes')['home_address']}"
+    return f"http://{browser_pair[0].home.get('/v1/passes')['home_address']}"
 
 
-def scanned(origin: str, link: str, **headers: str) -> Answer:
+def scanned(origin: str, link: str, **headers: str) -> PageResponse:
     """Open a link without any cookies."""
-    return ask(origin, link.removeprefix(origin), **headers)
+    return http_request(origin, link.removeprefix(origin), **headers)
 
 
 def test_a_hidden_item_is_indistinguishable_from_an_unknown_one(
-    both: tuple[Browser, Browser], origin: str
+    browser_pair: tuple[Browser, Browser], origin: str
 ) -> None:
-    home = both[0].home
+    home = browser_pair[0].home
     serial = {"gtin": GTIN[1:], "serial": "hidden/1"}
     hidden = added(home, **serial)
     shown_without_serial = added(home, ["name"], gtin="4012345111118")
@@ -65,9 +65,9 @@ def test_a_hidden_item_is_indistinguishable_from_an_unknown_one(
 
 
 def test_a_scan_shows_only_the_fields_that_the_owner_chose(
-    both: tuple[Browser, Browser], origin: str
+    browser_pair: tuple[Browser, Browser], origin: str
 ) -> None:
-    home = both[0].home
+    home = browser_pair[0].home
     thing = added(
         home,
         brand="Gazelle",
@@ -94,7 +94,7 @@ def test_a_scan_shows_only_the_fields_that_the_owner_chose(
     for part in seen:
         notes = {"scan_shows": [part], "give_back": "Ring at number 12"}
         home.post(f"/v1/things/{thing}/note", {"notes": notes})
-        page = words(scanned(origin, link))
+        page = page_text(scanned(origin, link))
         assert [one for one, told in seen.items() if told in page] == [part], page
         assert "Secret" not in page
         assert "93" not in page  # only a battery's public fields are shown
@@ -103,9 +103,9 @@ def test_a_scan_shows_only_the_fields_that_the_owner_chose(
 
 
 def test_an_items_qr_link_returns_a_gs1_linkset_by_query_parameter_or_accept_header(
-    both: tuple[Browser, Browser], origin: str
+    browser_pair: tuple[Browser, Browser], origin: str
 ) -> None:
-    home = both[0].home
+    home = browser_pair[0].home
     thing = added(home, ["name", "recalls"], gtin=GTIN[1:], serial="L1")
     link = home.get(f"/v1/things/{thing}/label")["link"]
     by_type = scanned(origin, f"{link}?linkType=linkset")
@@ -118,8 +118,10 @@ def test_an_items_qr_link_returns_a_gs1_linkset_by_query_parameter_or_accept_hea
     assert "https://ref.gs1.org/voc/serviceInfo" not in context
 
 
-def test_an_item_link_works_under_any_host_name(both: tuple[Browser, Browser], origin: str) -> None:
-    thing = added(both[0].home, ["name"])
+def test_an_item_link_works_under_any_host_name(
+    browser_pair: tuple[Browser, Browser], origin: str
+) -> None:
+    thing = added(browser_pair[0].home, ["name"])
     assert scanned(origin, f"/life/{thing}", Host="ada.example").status == 200
     assert scanned(origin, "/", Host="ada.example").status == 403
     fetched = {"Sec_Fetch_Site": "cross-site", "Sec_Fetch_Mode": "no-cors"}
@@ -127,45 +129,45 @@ def test_an_item_link_works_under_any_host_name(both: tuple[Browser, Browser], o
 
 
 def test_only_the_owner_is_redirected_to_the_full_item_page(
-    both: tuple[Browser, Browser], origin: str
+    browser_pair: tuple[Browser, Browser], origin: str
 ) -> None:
-    anna, _ = both
+    anna, _ = browser_pair
     thing = added(anna.home)
-    assert anna.get(f"/life/{thing}").goes_to == f"/at-home/{thing}"
+    assert anna.get(f"/life/{thing}").location == f"/at-home/{thing}"
     assert anna.get(f"/life/{thing}", **{"as": "stranger"}).status == 404
     for scope in ("door", "look"):
         assert Browser(anna.home, scope).get(f"/life/{thing}").status == 404
 
 
 def test_the_label_page_has_the_qr_code_and_sets_the_visible_fields(
-    both: tuple[Browser, Browser], origin: str
+    browser_pair: tuple[Browser, Browser], origin: str
 ) -> None:
-    anna, _ = both
+    anna, _ = browser_pair
     thing = added(anna.home)
     path = f"/at-home/{thing}/label"
     assert f'href="{path}"' in anna.get(f"/at-home/{thing}").page
     printed = anna.get(path)
     assert qr_code.drawn(f"{origin}/life/{thing}").path in printed.page
-    assert "Others can't see any details." in words(printed)
+    assert "Others can't see any details." in page_text(printed)
     empty = anna.post(path, **{"show-give_back": "1"})
-    assert (empty.status, "Enter a message for the finder" in words(empty)) == (422, True)
+    assert (empty.status, "Enter a message for the finder" in page_text(empty)) == (422, True)
     assert anna.post(path, host="no address").status == 422
     assert "connect a phone first" in anna.read(path, host="no address")
     done = anna.post(path, host="ada.example", give_back="Call me", **{"show-give_back": "1"})
-    again = anna.get(done.goes_to)
+    again = anna.get(done.location)
     assert qr_code.drawn(f"https://ada.example/life/{thing}").path in again.page
-    assert "works from anywhere with access to this web address" in words(again)
-    assert "Call me" in words(scanned(origin, f"/life/{thing}"))
+    assert "works from anywhere with access to this web address" in page_text(again)
+    assert "Call me" in page_text(scanned(origin, f"/life/{thing}"))
     assert anna.home.get(f"/v1/things/{thing}")["notes"]["scan_shows"] == ["give_back"]
 
 
 def test_anonymous_requests_for_an_items_qr_page_are_rate_limited(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    home = both[1].home
+    home = browser_pair[1].home
     origin = f"http://{home.get('/v1/passes')['home_address']}"
     thing = added(home, ["name"])
-    answers = [ask(origin, f"/life/{thing}").status for _ in range(3 * SCANS_AT_ONCE)]
+    answers = [http_request(origin, f"/life/{thing}").status for _ in range(3 * SCANS_AT_ONCE)]
     assert answers[:SCANS_AT_ONCE] == [200] * SCANS_AT_ONCE
     assert 429 in answers
-    assert both[1].get(f"/life/{thing}").status == 303  # the owner is not affected
+    assert browser_pair[1].get(f"/life/{thing}").status == 303  # the owner is not affected

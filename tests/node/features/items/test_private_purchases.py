@@ -5,9 +5,14 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 import pytest
-from tests.node.features.items.test_history_exchange import FLUID, got, handed, offered
-from tests.node.features.makers.test_makers import DAY_MS, Ears, bottle, recall
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.features.items.test_history_exchange import (
+    FLUID,
+    offer_item,
+    trade_until_handover,
+    wait_for_item,
+)
+from tests.node.features.makers.test_makers import DAY_MS, NoticeRecorder, bottle, recall
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.ledger.audit import audit
@@ -30,16 +35,18 @@ from passby.protocol.trade import Trade
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
 async def sell_new(seller: Household, buyer: Household, draft=None) -> tuple[Trade, OwnThing]:
     """Sell a new item with its history, and return the trade and the buyer's item."""
     (item,) = await seller.things.add([draft or ThingDraft(product=FLUID, amount=946)])
-    trade = buyer.trade(await handed(seller, buyer, await offered(seller, item), 946))
+    trade = buyer.trade(
+        await trade_until_handover(seller, buyer, await offer_item(seller, item), 946)
+    )
     assert trade.propose.author != buyer.author
-    return trade, await got(buyer)
+    return trade, await wait_for_item(buyer)
 
 
 async def findings(auditor: Household, *entries: bytes) -> list[tuple[Severity, bytes | None]]:
@@ -59,7 +66,7 @@ async def findings(auditor: Household, *entries: bytes) -> list[tuple[Severity, 
 
 
 async def test_a_private_buyer_gets_the_item_history_without_writing_to_their_public_chain(lane):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     head = ben.participant.chains.head_seq(ben.author)
     _, item = await sell_new(ann, ben)
     await ben.things.record_event(item, ItemEventKind.OPENED)
@@ -71,10 +78,10 @@ async def test_a_private_buyer_gets_the_item_history_without_writing_to_their_pu
 async def test_publishing_a_publicly_bought_items_history_needs_no_proof_or_privacy_warning(
     lane, public_trades
 ):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     (item,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
-    await handed(ann, ben, await offered(ann, item), 946)
-    item = await got(ben)
+    await trade_until_handover(ann, ben, await offer_item(ann, item), 946)
+    item = await wait_for_item(ben)
     assert not await ben.things.reveals_purchase(item)
     entry = await ben.things.publish(item)
     assert ben.participant.chains.reader.record(entry).payload is None
@@ -82,12 +89,12 @@ async def test_publishing_a_publicly_bought_items_history_needs_no_proof_or_priv
 
 
 async def test_a_third_party_can_verify_an_items_ownership_across_two_private_sales(lane):
-    ann, ben, cem, dot = await lane.settle("ann", "ben", "cem", "dot")
+    ann, ben, cem, dot = await lane.start_connected("ann", "ben", "cem", "dot")
     _, item = await sell_new(ann, ben)
-    await handed(ben, cem, await offered(ben, item), 946)
+    await trade_until_handover(ben, cem, await offer_item(ben, item), 946)
     earlier = ben.things.get(item.id).published
-    later = await cem.things.publish(await got(cem))
-    assert not await cem.things.reveals_purchase(await got(cem))
+    later = await cem.things.publish(await wait_for_item(cem))
+    assert not await cem.things.reveals_purchase(await wait_for_item(cem))
     old, new = [await dot.participant.histories.get(entry, b"") for entry in (earlier, later)]
     assert [owner.thing.author for owner in new[1].owners] == [cem.author, ben.author, ann.author]
     assert are_rivals(claim_of(*new), claim_of(*old))
@@ -98,7 +105,7 @@ async def test_a_third_party_can_verify_an_items_ownership_across_two_private_sa
 
 @pytest.mark.parametrize("forgery", ["none", "own link", "copied"])
 async def test_the_audit_detects_a_forged_or_copied_proof_of_a_private_purchase(lane, forgery):
-    ann, ben, eve = await lane.settle("ann", "ben", "eve")
+    ann, ben, eve = await lane.start_connected("ann", "ben", "eve")
     trade, item = await sell_new(ann, ben)
     entries, payload = [], None
     if forgery == "own link":
@@ -113,7 +120,7 @@ async def test_the_audit_detects_a_forged_or_copied_proof_of_a_private_purchase(
 
 
 async def test_the_buyers_other_device_can_publish_the_item_history_without_the_trade_key(lane):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     trade, item = await sell_new(ann, ben)
     phone = await lane.open("ben's phone", of=ben)
     await phone.join(ann, ben)
@@ -129,7 +136,7 @@ async def test_the_buyers_other_device_can_publish_the_item_history_without_the_
 
 
 async def test_item_protocol_version_1_does_not_serve_histories_that_need_a_proof_of_purchase(lane):
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     _, item = await sell_new(ann, ben)
     plain, linked = ann.things.get(item.id).published, await ben.things.publish(item)
 
@@ -149,7 +156,7 @@ async def test_an_item_that_contains_a_privately_bought_item_is_flagged_as_revea
     lane,
 ):
     """The bought item is either merged into the other item or installed in it as a part."""
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     _, item = await sell_new(ann, ben)
     tank, car, other = await ben.things.add([ThingDraft(product=FLUID, amount=5)] * 3)
     car = await ben.things.record_event(car, ItemEventKind.PART_IN, Detail(thing=item.id))
@@ -164,7 +171,7 @@ async def test_an_item_that_contains_a_privately_bought_item_is_flagged_as_revea
 async def test_the_history_of_a_merged_item_is_served_without_the_proof_of_its_private_purchase(
     lane,
 ):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     _, item = await sell_new(ann, ben)
     (more,) = await ben.things.add([ThingDraft(product=FLUID, amount=5)])
     mixed = await ben.things.merge(item, more)
@@ -175,12 +182,12 @@ async def test_the_history_of_a_merged_item_is_served_without_the_proof_of_its_p
 
 
 async def test_reusing_an_old_item_reference_does_not_reveal_that_the_item_was_bought_back(lane):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     _, item = await sell_new(ann, ben)
     await eventually(lambda: not ann.things.get(item.id).is_here)
     sold = ann.things.get(item.id)
-    await handed(ben, ann, await offered(ben, item), 946)
-    await got(ann)
+    await trade_until_handover(ben, ann, await offer_item(ben, item), 946)
+    await wait_for_item(ann)
     lot = await ann.list(thing=sold.published.hex(), amount=946)
     assert ann.participant.chains.reader.record(lot).entry.body.refs == ()
     assert not ann.things.get(item.id).published
@@ -189,10 +196,10 @@ async def test_reusing_an_old_item_reference_does_not_reveal_that_the_item_was_b
 
 
 async def test_a_recall_reaches_a_private_buyer_who_answers_under_a_pseudonym(lane):
-    volt, ann, ben = await lane.settle("volt", "ann", "ben")
+    volt, ann, ben = await lane.start_connected("volt", "ann", "ben")
     draft = bottle(volt, batch="L7", unit=FLUID.unit)
     trade, item = await sell_new(ann, ben, ThingDraft(product=draft.product, amount=946))
-    ears = Ears(ben)
+    ears = NoticeRecorder(ben)
     notice = await volt.makers.notify(recall(batch="L7"), lane.clock() + DAY_MS)
     await eventually(lambda: ears.heard)
     assert ears.heard[0].is_makers_word
@@ -203,7 +210,7 @@ async def test_a_recall_reaches_a_private_buyer_who_answers_under_a_pseudonym(la
 
 
 async def test_a_returned_item_is_listed_again_without_naming_its_buyer(lane):
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     trade, item = await sell_new(ann, ben)
     code = ann.participant.trading.trade_service.return_code(ann.trade(trade.id), also_kept=True)
     await ben.participant.trading.trade_service.give_back(trade.id, code)
@@ -219,11 +226,11 @@ async def test_a_returned_item_is_listed_again_without_naming_its_buyer(lane):
 async def test_lending_a_privately_bought_item_changes_neither_its_owner_nor_the_borrowers_chain(
     lane,
 ):
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     _, item = await sell_new(ann, ben)
     entry, head = await ben.things.publish(item), cem.participant.chains.head_seq(cem.author)
     lot = await ben.list(thing=entry.hex(), lent_s=86_400)
-    trade = await handed(ben, cem, lot, 946)
+    trade = await trade_until_handover(ben, cem, lot, 946)
     _, checked = await cem.participant.histories.get(entry, ben.author)
     assert checked.life.owners == 2
     code = ben.participant.trading.trade_service.return_code(ben.trade(trade), also_kept=True)

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.features.items import provenance_checks as holders
@@ -25,7 +25,7 @@ BIKE: dict[str, Any] = {
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -42,7 +42,7 @@ def checker_of(house: Household) -> ProvenanceChecker:
 async def test_an_offer_with_someone_elses_history_is_flagged_and_the_real_one_is_not(
     lane: Street,
 ) -> None:
-    ann, ben, cy = await lane.settle("ann", "ben", "cy")
+    ann, ben, cy = await lane.start_connected("ann", "ben", "cy")
     judge = checker_of(cy)
     lane.nursery.start_soon(judge.holders.run)
     (entry,) = await published(ann, 1)
@@ -62,7 +62,7 @@ async def test_background_fetches_stay_within_their_budget(
 ) -> None:
     monkeypatch.setattr(holders, "UNASKED_BURST", 1)
     monkeypatch.setattr(holders, "UNASKED_BYTES_PER_S", 1)
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     known = checker_of(ben).holders
     lots = [await ann.list(**BIKE, thing=one) for one in await published(ann, 6)]
     await eventually(lambda: all(map(ben.has_lot, lots)))

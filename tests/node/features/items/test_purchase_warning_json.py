@@ -3,8 +3,8 @@
 import json
 
 import pytest
-from tests.node.features.items.test_pages_provenance import added
-from tests.node.web.browsers import seen
+from tests.node.features.items.test_pages_provenance import add_item
+from tests.node.web.browsers import wait_for_listing
 from tests.polling import until
 
 from passby.node.cli import run
@@ -22,7 +22,7 @@ WARNING = "shows everyone, permanently, that you bought it"
     ],
 )
 def test_json_output_has_a_privacy_warning_only_when_listing_a_privately_bought_item(
-    both, capsys, name, commands
+    browser_pair, capsys, name, commands
 ):
     def list_with_history(user):
         for command in commands:
@@ -31,11 +31,11 @@ def test_json_output_has_a_privacy_warning_only_when_listing_a_privately_bought_
             assert (code, output.err) == (0, "")
         return json.loads(output.out)
 
-    anna, bo = both
-    added(anna, product={"name": name})
+    anna, bo = browser_pair
+    add_item(anna, product={"name": name})
     offer = list_with_history(anna)
     assert WARNING not in str(offer)
-    seen(bo, offer["id"])
+    wait_for_listing(bo, offer["id"])
     trade = "/v1/trades/" + bo.home.post("/v1/trades", {"lot": offer["id"]})["id"]
     until(lambda: anna.home.post(f"{trade}/accept", {}))
     code = until(lambda: bo.home.get(trade)["code"])

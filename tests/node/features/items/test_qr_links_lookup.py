@@ -6,7 +6,7 @@ from pathlib import Path
 
 import msgspec
 from tests.node.features.items.facts_server import NUTELLA, facts_server
-from tests.node.networks import MemoryMaker
+from tests.node.networks import MemoryNetworkFactory
 from tests.node.street import street
 
 from passby.node.features.items.document_import_export import ThingDocuments
@@ -20,8 +20,8 @@ from passby.node.pictures.store import PictureStore
 
 async def test_a_barcode_is_not_sent_unless_lookups_are_enabled(tmp_path: Path) -> None:
     config = Config(name="ann", cell="881969c9b7fffff", language="de")
-    async with street(MemoryMaker()) as here:
-        (ann,) = await here.settle("ann")
+    async with street(MemoryNetworkFactory()) as here:
+        (ann,) = await here.start_connected("ann")
         node = ann.participant
         store = PictureStore(tmp_path / "pictures", node.clock)
         pictures = Pictures(ann.network, node.chains, node.peer_identities, store)

@@ -6,8 +6,8 @@ from collections.abc import AsyncIterator
 
 import pytest
 from tests.node.features.items.test_history_exchange import FLUID
-from tests.node.features.sensors.test_inventory_rule_runner import watching
-from tests.node.networks import MemoryMaker
+from tests.node.features.sensors.test_inventory_rule_runner import rule_runner
+from tests.node.networks import MemoryNetworkFactory
 from tests.node.street import Street, street
 
 from passby.node.features.items.standards.item_draft import ThingDraft
@@ -20,7 +20,7 @@ from passby.protocol.item_events import ItemEventKind
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -28,7 +28,7 @@ async def lane() -> AsyncIterator[Street]:
 async def test_a_restock_rule_fires_only_if_the_item_is_forecast_to_run_out_within_its_period(
     lane: Street, within: int, *, fires: bool
 ) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     things, began_ms = ann.things, ann.clock() - 56 * DAY_MS
     (bottle,) = await things.add([ThingDraft(product=FLUID, amount=1000, at_ms=began_ms)])
     for week in range(1, 9):
@@ -36,7 +36,7 @@ async def test_a_restock_rule_fires_only_if_the_item_is_forecast_to_run_out_with
             bottle, ItemEventKind.USED, amount=80 + week, at_ms=began_ms + week * 7 * DAY_MS
         )
     rule = InventoryRule(thing="brake fluid", runs_out_days=within, then="ask")
-    drafts, sensors = watching(ann, rule)
+    drafts, sensors = rule_runner(ann, rule)
     supplies = DepletionForecaster(things, sensors, ann.clock)
     drafts.lasts = supplies.lasts
     await drafts.check()

@@ -5,10 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.node.every_byte import every_byte_sent
 from tests.node.features.items.test_history_exchange import FLUID
-from tests.node.networks import MemoryMaker, eventually
-from tests.node.street import HOME, TurnedClock, street
+from tests.node.networks import MemoryNetworkFactory, eventually
+from tests.node.street import HOME, OffsetClock, street
+from tests.node.traffic_capture import capture_traffic
 
 from passby.geo.book_lots import Side
 from passby.geo.cells import cell_text
@@ -30,9 +30,9 @@ PIECE = {"unit": "H87", "amount": 1, "price": {"minor": 500, "per_amount": 1, "c
 async def test_searching_training_and_recommending_send_no_private_data(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    sent, later = every_byte_sent(monkeypatch), TurnedClock()
-    async with street(MemoryMaker(), tmp_path) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    sent, later = capture_traffic(monkeypatch), OffsetClock()
+    async with street(MemoryNetworkFactory(), tmp_path) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         node = ann.participant
         await ann.things.add([ThingDraft(product=FLUID.__replace__(name=OWNED), amount=1)])
         searches = OwnSearches(

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import HOME, Household, Street, street
 
 from passby.geo.cells import cell_text
@@ -20,7 +20,7 @@ from passby.protocol.trade import TradeState
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -37,11 +37,13 @@ async def buy(
     await eventually(lambda: buyer.has_lot(lot))
     trade = await buyer.participant.trading.trade_service.propose(lot, None)
     assert trade.propose.author != buyer.author
-    await seller.sees(trade.id, TradeState.PROPOSED)
+    await seller.wait_for_trade(trade.id, TradeState.PROPOSED)
     if is_accepted:
         await seller.participant.trading.trade_service.accept(trade.id)
     for household in (seller, buyer, *bystanders):
-        await household.sees(trade.id, TradeState.CONFIRMED if is_accepted else TradeState.PROPOSED)
+        await household.wait_for_trade(
+            trade.id, TradeState.CONFIRMED if is_accepted else TradeState.PROPOSED
+        )
 
 
 def history_of(household: Household) -> History:
@@ -68,7 +70,7 @@ def demand_seen_by(household: Household) -> int:
 async def test_a_third_party_does_not_count_one_buyers_repeated_private_requests_as_demand(
     lane: Street,
 ) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     for _ in range(3):
         await buy(ann, ben, cem, is_accepted=False)
     assert history_of(cem).of(MarketEventType.TOOK)["is_private"].tolist() == [True] * 3
@@ -81,7 +83,7 @@ async def test_a_third_party_does_not_count_one_buyers_repeated_private_requests
 async def test_a_third_party_counts_a_sellers_private_sales_once_a_day_and_infers_no_local_demand(
     lane: Street,
 ) -> None:
-    ann, ben, cem = await lane.settle("ann", "ben", "cem")
+    ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     await ann.vouch(ben)
     await buy(ann, ben, cem)
     await buy(ann, ben, cem)
@@ -94,7 +96,7 @@ async def test_a_third_party_counts_a_sellers_private_sales_once_a_day_and_infer
 
 
 async def test_a_bystander_learns_demand_and_asking_prices_but_no_buyers(lane: Street) -> None:
-    *sellers, dan, eve = await lane.settle("ann", "ben", "cem", "dan", "eve")
+    *sellers, dan, eve = await lane.start_connected("ann", "ben", "cem", "dan", "eve")
     for seller, minor in zip(sellers, (300, 400, 500), strict=True):
         await buy(seller, dan, eve, minor=minor)
     learned, recommender = train(eve)
@@ -113,7 +115,7 @@ async def test_a_bystander_learns_demand_and_asking_prices_but_no_buyers(lane: S
 async def test_a_seller_learns_demand_and_recommendations_from_its_own_private_sales(
     lane: Street,
 ) -> None:
-    ann, *buyers = await lane.settle("ann", "ben", "cem", "dan")
+    ann, *buyers = await lane.start_connected("ann", "ben", "cem", "dan")
     await ann.vouch(*buyers)
     for buyer in buyers:
         await buy(ann, buyer)
@@ -127,8 +129,8 @@ async def test_a_seller_learns_demand_and_recommendations_from_its_own_private_s
 
 @pytest.mark.slow
 async def test_the_training_process_knows_the_users_own_purchases(tmp_path: Path) -> None:
-    async with street(MemoryMaker(), tmp_path) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(MemoryNetworkFactory(), tmp_path) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         await buy(ann, ben)
         config = Config(name="Ben", cell=cell_text(HOME))
         home, _ = create_home(tmp_path / "home", config, now_ms=ben.clock())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from tests.node.street import Street
-from tests.node.trust.test_reputation import lane, traded
+from tests.node.trust.test_reputation import lane, settled_trade
 
 from passby.node.features.learning.poor_ratings import poorly_rated_sellers
 from passby.node.trust.reputation import rate
@@ -15,10 +15,10 @@ __all__ = ["lane"]
 async def test_only_the_latest_rating_decides_whether_a_seller_counts_as_poorly_rated(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     buyer, trades = ben.participant, []
     for stars, expected in [(1, {buyer.chains.reader.person_of(ann.author)}), (3, set())]:
-        trades.append(await traded(ann, ben))
+        trades.append(await settled_trade(ann, ben))
         await rate(buyer.chains, buyer.trading.trade_service.trade(trades[-1]), stars, None)
         assert poorly_rated_sellers(buyer) == expected
     assert not buyer.chains.reader.latest_proposals_by(ben.author, 1)
@@ -28,8 +28,8 @@ async def test_only_the_latest_rating_decides_whether_a_seller_counts_as_poorly_
 async def test_a_one_star_rating_of_a_public_purchase_marks_the_seller_as_poorly_rated(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
-    buyer, trades = ben.participant, [await traded(ann, ben), await traded(ann, ben)]
+    ann, ben = await lane.start_connected("ann", "ben")
+    buyer, trades = ben.participant, [await settled_trade(ann, ben), await settled_trade(ann, ben)]
     await rate(buyer.chains, buyer.trading.trade_service.trade(trades[-1]), 1, None)
     assert poorly_rated_sellers(buyer) == {buyer.chains.reader.person_of(ann.author)}
     (latest,) = buyer.chains.reader.latest_proposals_by(ben.author, 1)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 import pytest
-from tests.node.networks import MemoryMaker
+from tests.node.networks import MemoryNetworkFactory
 from tests.node.street import street
 
 from passby.geo.lexicon.classify import listed_categories
@@ -81,8 +81,8 @@ async def test_peers_learn_the_searched_categories_but_no_search_terms(
 
     monkeypatch.setattr(MemoryStream, "send_all", noting)
     clock = Clock()
-    async with street(MemoryMaker()) as lane:
-        homes = await lane.settle(*"abcdefg")
+    async with street(MemoryNetworkFactory()) as lane:
+        homes = await lane.start_connected(*"abcdefg")
         pools = []
         for home in homes:
             # The last node reports under another identity, as a Sybil attacker would.

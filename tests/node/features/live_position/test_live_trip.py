@@ -5,7 +5,7 @@ from __future__ import annotations
 import trio
 from tests.node.features.live_position.phones import location, web_client
 from tests.node.features.live_position.test_motion import METRE
-from tests.node.features.routes.travellers import OFF_ROUTE, ROADSIDE, now_ms, story
+from tests.node.features.routes.travellers import OFF_ROUTE, ROADSIDE, now_ms, simulated_test
 from tests.private_state import stored_bytes
 
 from passby.node.features.live_position.owntracks import MESSAGES_BURST
@@ -16,7 +16,7 @@ def south_of_offer(metres: float) -> tuple[float, float]:
     return ROADSIDE["lat"] - metres * METRE, ROADSIDE["lon"]
 
 
-@story
+@simulated_test
 async def test_owntracks_positions_cause_one_notification_of_an_offer_ahead_and_later_expire(
     driver, seller
 ):
@@ -46,7 +46,7 @@ async def test_owntracks_positions_cause_one_notification_of_an_offer_ahead_and_
     assert await driver.get("/v1/position") == {"position": None, "pickups": []}
 
 
-@story
+@simulated_test
 async def test_a_stationary_user_sees_nearby_offers_on_the_page_but_owntracks_triggers_no_alert(
     driver, seller
 ):
@@ -76,7 +76,7 @@ async def test_a_stationary_user_sees_nearby_offers_on_the_page_but_owntracks_tr
     assert not (await driver.get("/v1/rides"))["rides"]
 
 
-@story
+@simulated_test
 async def test_positions_need_https_and_are_rate_limited(driver, seller):
     phone, password = (
         await web_client(driver, "look"),

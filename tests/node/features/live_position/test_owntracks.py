@@ -13,7 +13,7 @@ from urllib.parse import unquote, urlsplit
 import pytest
 from tests.node.features.guest_hosting.conftest import Operator, ada
 from tests.node.features.live_position.phones import basic, location
-from tests.node.web.asking import ask
+from tests.node.web.http_client import http_request
 from tests.shell import run_passby
 
 from passby.node.clock import machine_clock
@@ -65,8 +65,8 @@ def check_endpoint(url: str, password: str, get: Callable[[str], Any]) -> None:
     assert [position[field] for field in fields] == [*HERE, 330, 87]
 
     origin = url.partition("/owntracks/")[0]
-    assert ask(origin, "/road/tokens", Authorization=valid).status == 401
-    assert ask(origin, "/road/tokens", {}, Authorization=valid).status == 401
+    assert http_request(origin, "/road/tokens", Authorization=valid).status == 401
+    assert http_request(origin, "/road/tokens", {}, Authorization=valid).status == 401
 
 
 def test_the_owner_creates_uses_and_revokes_a_token_in_the_cli(ada: Operator) -> None:

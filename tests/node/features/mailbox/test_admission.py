@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
 from tests.node.sync.test_trade_chains import STATES, advance, propose
-from tests.node.trade.test_trade_service_after_acceptance import bring_back, lent
+from tests.node.trade.test_trade_service_after_acceptance import lent_trade, return_loan
 
 from passby.node.features.mailbox._admission import Admission
 from passby.node.features.mailbox._mail_store import MailStore
@@ -19,7 +19,7 @@ from passby.protocol.trade import TradeState
 @pytest.fixture
 async def lane(monkeypatch):
     monkeypatch.setattr("passby.node.features.mailbox._admission._SYNC_WAIT_S", 0)
-    async with street(MemoryMaker()) as opened:
+    async with street(MemoryNetworkFactory()) as opened:
         yield opened
 
 
@@ -35,14 +35,14 @@ async def capacity(holder, sender, recipient) -> tuple[MailClass, int]:
 
 
 async def test_a_seller_has_a_larger_mail_quota_from_accepting_a_trade_until_it_is_settled(lane):
-    ann, ben, holder = await lane.settle("ann", "ben", "holder")
+    ann, ben, holder = await lane.start_connected("ann", "ben", "holder")
     trade = await propose(ben, ann)
-    await holder.sees(trade.id, TradeState.PROPOSED)
+    await holder.wait_for_trade(trade.id, TradeState.PROPOSED)
     await eventually(lambda: holder.participant.part(TradeChains).chains_of(ann.author))
     assert await capacity(holder, ann, ben) == (MailClass.REQUEST, 8)
     for state in STATES:
         await advance(ben, ann, trade.id, state)
-        await holder.sees(trade.id, state)
+        await holder.wait_for_trade(trade.id, state)
         expected = (MailClass.STRANGER, 8) if state is STATES[-1] else (MailClass.REQUEST, 32)
         assert await capacity(holder, ann, ben) == expected
 
@@ -53,11 +53,11 @@ async def test_a_lender_keeps_the_larger_mail_quota_until_the_item_is_returned(
 ):
     if mail_class is MailClass.KNOWN:
         request.getfixturevalue("public_trades")
-    ann, ben, holder = await lane.settle("ann", "ben", "holder")
-    trade = await lent(ann, ben)
-    await holder.sees(trade, TradeState.SETTLED)
+    ann, ben, holder = await lane.start_connected("ann", "ben", "holder")
+    trade = await lent_trade(ann, ben)
+    await holder.wait_for_trade(trade, TradeState.SETTLED)
     lane.pass_time(20 * 24 * 3_600_000, ann, ben, holder)
     assert await capacity(holder, ann, ben) == (mail_class, 32)
-    await bring_back(ann, ben, trade)
-    await holder.sees(trade, TradeState.RETURNED)
+    await return_loan(ann, ben, trade)
+    await holder.wait_for_trade(trade, TradeState.RETURNED)
     assert await capacity(holder, ann, ben) == (MailClass.STRANGER, 8)

@@ -33,59 +33,59 @@ def test_a_message_reaches_an_offline_user_through_a_mailbox(
     three: list[Neighbour], capsys: Capture
 ) -> None:
     anna, bo, hal = three
-    link = hal.says(capsys, "invite", "--json")["link"]
-    bo.says(capsys, "join", link)
-    anna.says(capsys, "join", hal.says(capsys, "invite")["link"])
+    link = hal.run_json(capsys, "invite", "--json")["link"]
+    bo.run_json(capsys, "join", link)
+    anna.run_json(capsys, "join", hal.run_json(capsys, "invite")["link"])
     eggs = ["offer", "Eggs", "--category", "food/eggs", "--amount", "6 pieces", "--price", "2EUR"]
-    lot = bo.says(capsys, *eggs)["id"][:8]
-    until(lambda: lot in anna.shows(capsys, "book"))
-    trade = anna.says(capsys, "propose", lot)["id"][:8]
-    until(lambda: trade in bo.shows(capsys, "trade", "list"))
+    lot = bo.run_json(capsys, *eggs)["id"][:8]
+    until(lambda: lot in anna.run_text(capsys, "book"))
+    trade = anna.run_json(capsys, "propose", lot)["id"][:8]
+    until(lambda: trade in bo.run_text(capsys, "trade", "list"))
 
-    refused = bo.refuses(capsys, 4, "mailbox", "use", link)
+    refused = bo.run_failing(capsys, 4, "mailbox", "use", link)
     assert "doesn't provide a mailbox" in refused
     assert "mailbox serve --for" in refused
-    assert "--none" in bo.refuses(capsys, 2, "mailbox", "use")
-    assert "doesn't host any mailboxes" in hal.shows(capsys, "mailbox", "status")
-    until(lambda: "Bo" in hal.shows(capsys, "ledger", "heads"))
-    assert hal.says(capsys, "mailbox", "serve", "--for", "Bo")["serves"] == "named"
-    until(lambda: "Hal" in bo.shows(capsys, "peers"))
-    bo.says(capsys, "mailbox", "use", "Hal")
-    until(lambda: bo.says(capsys, "mailbox", "status")["uses"]["connected"])
+    assert "--none" in bo.run_failing(capsys, 2, "mailbox", "use")
+    assert "doesn't host any mailboxes" in hal.run_text(capsys, "mailbox", "status")
+    until(lambda: "Bo" in hal.run_text(capsys, "ledger", "heads"))
+    assert hal.run_json(capsys, "mailbox", "serve", "--for", "Bo")["serves"] == "named"
+    until(lambda: "Hal" in bo.run_text(capsys, "peers"))
+    bo.run_json(capsys, "mailbox", "use", "Hal")
+    until(lambda: bo.run_json(capsys, "mailbox", "status")["uses"]["connected"])
     (check,) = (
-        check for check in bo.says(capsys, "doctor")["checks"] if check["name"] == "mailbox"
+        check for check in bo.run_json(capsys, "doctor")["checks"] if check["name"] == "mailbox"
     )
     assert check["ok"]
 
     # Anna learns of it by syncing Bo's entry from Hal.
-    key = bo.says(capsys, "id")["author"][:8]
-    until(lambda: "mailbox" in anna.shows(capsys, "ledger", "log", "--author", key))
-    until(lambda: anna.says(capsys, "trade", "show", trade)["delivery"] == "sent")
+    key = bo.run_json(capsys, "id")["author"][:8]
+    until(lambda: "mailbox" in anna.run_text(capsys, "ledger", "log", "--author", key))
+    until(lambda: anna.run_json(capsys, "trade", "show", trade)["delivery"] == "sent")
     bo.down()
-    anna.says(capsys, "say", trade, "I come at six")
+    anna.run_json(capsys, "say", trade, "I come at six")
 
     def is_stored() -> bool:
-        boxes = hal.says(capsys, "mailbox", "status")["held"]
+        boxes = hal.run_json(capsys, "mailbox", "status")["held"]
         return [box["messages"] for box in boxes if box["name"] == "Bo"] == [1]
 
     until(is_stored)
     # The holder's process is killed, and still has the mail after a restart.
-    status = hal.says(capsys, "status")
+    status = hal.run_json(capsys, "status")
     os.kill(Home.open(hal.path).daemon_pid() or 0, signal.SIGKILL)
     until(lambda: Home.open(hal.path).daemon_pid() is None)
     code, _, said = hal.up("--listen", status["addresses"][0].partition("/p2p/")[0])
     assert code == 0, said
     assert is_stored()
-    assert "(Stored for Bo)" in anna.shows(capsys, "trade", "show", trade)
+    assert "(Stored for Bo)" in anna.run_text(capsys, "trade", "show", trade)
     anna.down()
     code, _, said = bo.up()
     assert code == 0, said
-    until(lambda: "I come at six" in bo.shows(capsys, "trade", "show", trade))
+    until(lambda: "I come at six" in bo.run_text(capsys, "trade", "show", trade))
     until(lambda: not is_stored())
-    assert "1 message fetched" in bo.shows(capsys, "mailbox", "status")
-    until(lambda: "Hal" in bo.shows(capsys, "peers"))
-    assert "Their node is your mailbox" in bo.shows(capsys, "block", "Hal")
-    bo.says(capsys, "unblock", "Hal")
-    bo.says(capsys, "mailbox", "use", "--none")
-    assert bo.says(capsys, "mailbox", "status")["uses"] is None
-    assert hal.says(capsys, "mailbox", "serve", "--off")["serves"] == "nobody"
+    assert "1 message fetched" in bo.run_text(capsys, "mailbox", "status")
+    until(lambda: "Hal" in bo.run_text(capsys, "peers"))
+    assert "Their node is your mailbox" in bo.run_text(capsys, "block", "Hal")
+    bo.run_json(capsys, "unblock", "Hal")
+    bo.run_json(capsys, "mailbox", "use", "--none")
+    assert bo.run_json(capsys, "mailbox", "status")["uses"] is None
+    assert hal.run_json(capsys, "mailbox", "serve", "--off")["serves"] == "nobody"

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 import trio
 from tests.node.strangers import (
-    story,
-    visit,
+    online_session,
+    simulated_test,
 )
 
 from passby.node.features.community_node.membership import Membership
@@ -20,38 +20,38 @@ def mailbox(node):
     return node.mailbox_client.named_by(node.chains.author)
 
 
-@story
+@simulated_test
 async def test_joining_a_community_makes_its_node_the_members_mailbox_but_not_a_backup_host(
     world, ann, ben, setup
 ):
     """The mailbox is announced in the member's chain once, not at every start."""
     for _ in range(2):
-        async with visit(ann) as node:
+        async with online_session(ann) as node:
             assert mailbox(node).peer == world.hub.node.network.peer_id
             assert node.mailbox_client.fetched.connected
             assert node.chains.head_seq(ann.key.public) == 2
     assert not world.hub.node.holds_for(ann.key.public)
 
 
-@story
+@simulated_test
 async def test_opting_out_of_a_mailbox_survives_a_restart(world, ann, ben, setup):
-    async with visit(ann) as node:
+    async with online_session(ann) as node:
         await node.mailbox_client.leave()
-    async with visit(ann) as node:
+    async with online_session(ann) as node:
         assert mailbox(node) is None
 
 
-@story
+@simulated_test
 async def test_leaving_the_community_gives_up_the_mailbox_and_the_connection(
     world, ann, ben, setup
 ):
-    async with visit(ann) as node:
+    async with online_session(ann) as node:
         await Membership(node).remove(world.hub.node.network.peer_id)
         await trio.sleep(600)
         assert (mailbox(node), node.network.peers()) == (None, {})
 
 
-@story
+@simulated_test
 async def test_adding_a_user_to_a_mailbox_server_keeps_its_existing_users(world, ann, ben, setup):
     server = world.hub.node.mailbox_server
     await world.hub.node.web_of_trust.vouch(ann.key.public, stands=True)

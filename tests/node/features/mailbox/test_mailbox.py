@@ -6,7 +6,12 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from tests.node.networks import Libp2pMaker, Maker, MemoryMaker, eventually
+from tests.node.networks import (
+    Libp2pNetworkFactory,
+    MemoryNetworkFactory,
+    NetworkFactory,
+    eventually,
+)
 from tests.node.street import Household, Street, street
 
 from passby.node.api.messages import MessagesApi
@@ -19,12 +24,15 @@ from passby.protocol.direct_messages import MessageKind, MessageText, Status
 from passby.protocol.errors import RefusedError
 from passby.protocol.trade import TradeState
 
-MAKERS: list[type[MemoryMaker] | type[Libp2pMaker]] = [MemoryMaker, Libp2pMaker]
+MAKERS: list[type[MemoryNetworkFactory] | type[Libp2pNetworkFactory]] = [
+    MemoryNetworkFactory,
+    Libp2pNetworkFactory,
+]
 
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -32,10 +40,10 @@ async def confirmed(ann: Household, ben: Household) -> bytes:
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, 473)
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     await ann.participant.trading.trade_service.accept(trade.id)
-    await ann.sees(trade.id, TradeState.CONFIRMED)
-    await ben.sees(trade.id, TradeState.CONFIRMED)
+    await ann.wait_for_trade(trade.id, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade.id, TradeState.CONFIRMED)
     return trade.id
 
 
@@ -68,7 +76,7 @@ def knows_mailbox_of(who: Household, owner: Household) -> bool:
 
 async def trade_with_mailbox(here: Street) -> tuple[Household, Household, Household, bytes]:
     """Return a seller, a buyer, the seller's mailbox node, and the id of a confirmed trade."""
-    ann, ben, hal = await here.settle("ann", "ben", "hal")
+    ann, ben, hal = await here.start_connected("ann", "ben", "hal")
     trade = await confirmed(ann, ben)
     await assign_mailbox(hal, ann)
     await eventually(lambda: knows_mailbox_of(ben, ann))
@@ -79,7 +87,7 @@ async def trade_with_mailbox(here: Street) -> tuple[Household, Household, Househ
 @pytest.mark.slow
 @pytest.mark.parametrize("maker", MAKERS)
 async def test_a_stored_message_is_delivered_while_its_sender_is_offline(
-    maker: type[Maker],
+    maker: type[NetworkFactory],
 ) -> None:
     async with street(maker()) as here:
         ann, ben, hal, trade = await trade_with_mailbox(here)
@@ -177,7 +185,7 @@ async def test_the_mailbox_forwards_at_once_between_online_but_unconnected_nodes
 async def test_a_message_about_an_unknown_trade_waits_until_the_trade_is_synced(
     lane: Street,
 ) -> None:
-    ann, ben, hal = await lane.settle("ann", "ben", "hal")
+    ann, ben, hal = await lane.start_connected("ann", "ben", "hal")
     await assign_mailbox(hal, ann)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot) and knows_mailbox_of(ben, ann))
@@ -229,7 +237,7 @@ async def test_stored_mail_is_retried_for_a_recipient_who_lacks_its_trade(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(messenger, "TALK_RETRY_S", 0.1)
-    ann, ben, hal = await lane.settle("ann", "ben", "hal")
+    ann, ben, hal = await lane.start_connected("ann", "ben", "hal")
     await assign_mailbox(hal, ann)
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot) and knows_mailbox_of(ben, ann))
@@ -277,14 +285,14 @@ async def test_a_delivered_message_cannot_be_withdrawn(lane: Street) -> None:
 
 
 async def test_trade_entries_reach_an_offline_party_by_sync_from_any_peer(lane: Street) -> None:
-    ann, ben, hal = await lane.settle("ann", "ben", "hal")
+    ann, ben, hal = await lane.start_connected("ann", "ben", "hal")
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     trade = await ben.participant.trading.trade_service.propose(lot, 473)
-    await ann.sees(trade.id, TradeState.PROPOSED)
+    await ann.wait_for_trade(trade.id, TradeState.PROPOSED)
     await ben.stop()
     await ann.participant.trading.trade_service.accept(trade.id)
-    await hal.sees(trade.id, TradeState.RESERVED)
+    await hal.wait_for_trade(trade.id, TradeState.RESERVED)
     await ann.stop()
     await ben.start()
     await ben.join(hal)
@@ -292,13 +300,13 @@ async def test_trade_entries_reach_an_offline_party_by_sync_from_any_peer(lane: 
     await ben.stop()
     await ann.start()
     await ann.join(hal)
-    await hal.sees(trade.id, TradeState.CONFIRMED)
+    await hal.wait_for_trade(trade.id, TradeState.CONFIRMED)
 
 
 async def test_choosing_changing_and_leaving_a_mailbox_is_recorded_in_the_chain(
     lane: Street,
 ) -> None:
-    ann, ben, hal = await lane.settle("ann", "ben", "hal")
+    ann, ben, hal = await lane.start_connected("ann", "ben", "hal")
     using = ann.participant.mailbox_client
     with pytest.raises(RefusedError, match="doesn't provide a mailbox"):
         await using.use(hal.network.peer_id)
@@ -324,7 +332,7 @@ async def test_choosing_changing_and_leaving_a_mailbox_is_recorded_in_the_chain(
 async def test_a_node_switches_to_another_mailbox_when_its_mailbox_stops_serving_it(
     lane: Street,
 ) -> None:
-    ann, hal, joe = await lane.settle("ann", "hal", "joe")
+    ann, hal, joe = await lane.start_connected("ann", "hal", "joe")
     await assign_mailbox(hal, ann)
     client = ann.participant.mailbox_client
     await eventually(lambda: client.fetched.connected)
@@ -343,7 +351,7 @@ async def test_a_node_switches_to_another_mailbox_when_its_mailbox_stops_serving
 async def test_a_full_mailbox_refuses_new_users_and_keeps_existing_ones(
     lane: Street,
 ) -> None:
-    hal, ann = await lane.settle("hal", "ann")
+    hal, ann = await lane.start_connected("hal", "ann")
     box = hal.participant.mailbox_server
     box.serve(MailboxUsers("vouched"))
     box._is_vouched = lambda _owner: True

@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 import trio
-from tests.node.networks import MemoryMaker
+from tests.node.networks import MemoryNetworkFactory
 from tests.node.street import AWAY, Household, Street, street
 from trio.testing import MockClock
 
@@ -31,7 +31,7 @@ DAY_MS = 24 * 3600 * 1000
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -65,7 +65,7 @@ def file_contents(folder: Path) -> bytes:
     return b"".join(path.read_bytes() for path in folder.iterdir())
 
 
-class Ears:
+class NoticeRecorder:
     """Collects the makers' notices that a node receives."""
 
     def __init__(self, home: Household) -> None:
@@ -82,7 +82,7 @@ async def test_a_recall_reaches_an_owner_several_hops_from_the_maker(
     volt, _, ben, cem = await in_a_row(lane, "volt", "ann", "ben", "cem")
     await cem.things.add([bottle(volt, batch="L7")])
     await ben.things.add([bottle(volt, batch="L8")])
-    at_cems, at_bens = Ears(cem), Ears(ben)
+    at_cems, at_bens = NoticeRecorder(cem), NoticeRecorder(ben)
     await volt.makers.notify(recall(batch="L7"), lane.clock() + DAY_MS)
     await wait_until(lambda: at_cems.heard)
     assert at_cems.texts() == ["Do not use it."]
@@ -98,7 +98,7 @@ async def test_an_owner_can_answer_a_recall_and_receive_the_makers_reply(
     volt, _, _, cem = await in_a_row(lane, "volt", "ann", "ben", "cem")
     (thing,) = await cem.things.add([bottle(volt)])
     notice = await volt.makers.notify(recall(), lane.clock() + DAY_MS)
-    at_cems = Ears(cem)
+    at_cems = NoticeRecorder(cem)
     await wait_until(lambda: at_cems.heard)
     answers = cem.makers.answers
     await answers.give(notice, thing.id, "Half of it is used. Where can I return it?")
@@ -120,7 +120,7 @@ async def test_an_unverified_makers_notice_is_shown_only_to_owners_who_trust_it(
     for home in (ann, ben):
         await home.things.add([bottle(None)])
     await ben.participant.web_of_trust.vouch(volt.author, stands=True)
-    at_anns, at_bens = Ears(ann), Ears(ben)
+    at_anns, at_bens = NoticeRecorder(ann), NoticeRecorder(ben)
     await volt.makers.notify(recall(), lane.clock() + DAY_MS)
     await wait_until(lambda: at_bens.heard)
     assert not at_bens.heard[0].is_makers_word
@@ -134,7 +134,7 @@ async def test_a_recall_is_hidden_if_its_maker_is_muted_and_shown_if_the_item_is
     volt, ann, ben = await in_a_row(lane, "volt", "ann", "ben")
     await ann.makers.mute(volt.author, silent=True)
     await ann.things.add([bottle(volt)])
-    at_anns, at_bens = Ears(ann), Ears(ben)
+    at_anns, at_bens = NoticeRecorder(ann), NoticeRecorder(ben)
     await volt.makers.notify(recall(), lane.clock() + DAY_MS)
     await trio.sleep(60)
     assert not at_bens.heard
@@ -149,14 +149,14 @@ async def test_an_answer_to_a_recall_is_delivered_once_an_intermediate_peer_is_b
     volt, ann, ben = await in_a_row(lane, "volt", "ann", "ben")
     (thing,) = await ben.things.add([bottle(volt)])
     notice = await volt.makers.notify(recall(), lane.clock() + DAY_MS)
-    at_bens = Ears(ben)
+    at_bens = NoticeRecorder(ben)
     await wait_until(lambda: at_bens.heard)
-    lane.maker.world.partition([["ann"]])
+    lane.network_factory.world.partition([["ann"]])
     await ben.makers.answers.give(notice, thing.id, "Where?")
     await trio.sleep(300)
     got = volt.makers.answers.got
     assert not got(notice.id)
-    lane.maker.world.heal()
+    lane.network_factory.world.heal()
     await wait_until(lambda: got(notice.id))
     assert ann.makers.answers.got(notice.id) == {}
 
@@ -176,7 +176,7 @@ async def test_the_makers_files_identify_no_owner(
     await ann.join(volt)
     (thing,) = await ben.things.add([bottle(volt)])
     notice = await volt.makers.notify(recall(), lane.clock() + DAY_MS)
-    at_bens = Ears(ben)
+    at_bens = NoticeRecorder(ben)
     await wait_until(lambda: at_bens.heard)
     await ben.makers.answers.give(notice, thing.id, "Where?")
     await wait_until(lambda: volt.makers.answers.got(notice.id))
@@ -220,7 +220,7 @@ async def test_a_maker_who_lost_a_device_still_reaches_the_owners(
     await wait_until(lambda: reader.log(volt.author, None, 9))
     await volt.stop()
     await ann.join(laptop)
-    at_anns = Ears(ann)
+    at_anns = NoticeRecorder(ann)
     await laptop.makers.notify(recall(), lane.clock() + DAY_MS)
     await wait_until(lambda: at_anns.heard)
     assert at_anns.heard[0].is_makers_word

@@ -6,10 +6,10 @@ import pytest
 from tests.node.features.items.test_history_exchange import FLUID
 from tests.node.features.items.test_private_purchases import sell_new
 from tests.node.features.refills.test_monitor import Owner, offer_refills
-from tests.node.networks import MemoryMaker
+from tests.node.networks import MemoryNetworkFactory
 from tests.node.street import street
 from tests.node.trade.recalled_goods import RECALL, offer_goods, plain_offer
-from tests.node.web.conftest import both as both  # noqa: PLC0414 - a fixture
+from tests.node.web.conftest import browser_pair as browser_pair  # noqa: PLC0414 - a fixture
 from tests.polling import until
 
 from passby.node.features.items.standards.item_draft import ThingDraft
@@ -18,8 +18,8 @@ from passby.protocol.item_event_payloads import Product
 
 
 async def test_a_private_buyer_subscribes_to_refills_and_orders_privately(autojump_clock):
-    async with street(MemoryMaker()) as lane:
-        volt, home = await lane.settle("volt", "jo")
+    async with street(MemoryNetworkFactory()) as lane:
+        volt, home = await lane.start_connected("volt", "jo")
         owner, head = Owner(home), home.participant.chains.head_seq(home.author)
         product = Product(name=FLUID.name, unit=FLUID.unit, maker=volt.author)
         await sell_new(volt, home, ThingDraft(product=product, amount=946))
@@ -32,8 +32,8 @@ async def test_a_private_buyer_subscribes_to_refills_and_orders_privately(autoju
 
 
 @pytest.mark.e2e
-def test_a_recall_reaches_a_private_buyer_and_blocks_a_request_for_the_resold_item(both):
-    anna, bo = (browser.home for browser in both)
+def test_a_recall_reaches_a_private_buyer_and_blocks_a_request_for_the_resold_item(browser_pair):
+    anna, bo = (browser.home for browser in browser_pair)
     goods = offer_goods(anna, bo, "private honey")
     trade = "/v1/trades/" + bo.post("/v1/trades", {"lot": goods.lot})["id"]
     until(lambda: anna.post(f"{trade}/accept", {}))

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 from tests.node.features.neighbour_search.closed_server import closed_server
-from tests.node.web.browsers import Browser, listed, seen
-from tests.node.web.with_words import living
+from tests.node.web.browsers import Browser, publish_listing, wait_for_listing
+from tests.node.web.known_phrase_node import running_node
 from tests.shell import run_passby
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
@@ -37,17 +37,17 @@ def wait_for_situation(node: LocalNode, text: str) -> None:
 def test_an_empty_market_is_explained_as_no_peers_found_no_listings_or_no_peers_online(
     tmp_path: Path,
 ) -> None:
-    with living(tmp_path, "Anna") as (anna, _):
+    with running_node(tmp_path, "Anna") as (anna, _):
         browser = Browser(anna)
         for text in explanations(anna, browser):
             assert "No neighbours found yet." in text
             assert DISCLOSURE in text
             assert "can also see your name and your listings" in text
             assert "community link" in text
-        listed(browser, name="Lamp")
+        publish_listing(browser, name="Lamp")
         assert "No neighbours found yet." in browser.read("/")
 
-        with living(tmp_path, "Bo") as (bo, _):
+        with running_node(tmp_path, "Bo") as (bo, _):
             bo.post("/v1/join", {"address": anna.get("/v1/invite")["link"]})
             empty = "Connected: Bo. No listings from neighbours yet."
             wait_for_situation(anna, empty)
@@ -62,7 +62,7 @@ def test_an_empty_market_is_explained_as_no_peers_found_no_listings_or_no_peers_
             wait_for("phone access", lambda: anna.get("/v1/passes")["home_address"])
             assert "Connected: 1 neighbour." in Browser(anna, "look").read("/near", q="ladder")
 
-            seen(browser, listed(Browser(bo), name="Kite"))
+            wait_for_listing(browser, publish_listing(Browser(bo), name="Kite"))
             for text in explanations(anna, browser):
                 assert "Connected: Bo" not in text
             search = json.loads(cli_output(anna, "status", "--json"))["neighbour_search"]
@@ -79,7 +79,7 @@ def test_an_empty_market_is_explained_as_no_peers_found_no_listings_or_no_peers_
 def test_only_the_owner_can_turn_on_public_discovery_and_is_told_if_it_cannot_connect(
     tmp_path: Path,
 ) -> None:
-    with closed_server() as server, living(tmp_path, "Anna") as (anna, _):
+    with closed_server() as server, running_node(tmp_path, "Anna") as (anna, _):
         cli_output(anna, "config", "set", "discovery_servers", server)
         anna.post("/v1/settings", {"key": "page_home", "value": "127.0.0.1:0"})
         wait_for("phone access", lambda: anna.get("/v1/passes")["home_address"])

@@ -41,7 +41,7 @@ def weights() -> dict[str, np.ndarray]:
     }
 
 
-def at_the_hub() -> tuple[HubFile, bytes]:
+def hub_file() -> tuple[HubFile, bytes]:
     """Return the model's safetensors file, including an unused text model."""
     named = {"text_model.x": np.ones(50_000)}
     named |= {f"vision_model.{name}": one for name, one in weights().items()}

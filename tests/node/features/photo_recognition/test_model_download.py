@@ -15,15 +15,15 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
-from tests.node.features.photo_recognition.colour_model import at_the_hub, weights
-from tests.node.web.own_certificate import write_certificate
+from tests.node.features.photo_recognition.colour_model import hub_file, weights
+from tests.node.web.self_signed_certificate import write_certificate
 
 from passby.node.features.photo_recognition import model_download
 from passby.node.features.photo_recognition.image_encoder import Siglip
 from passby.node.features.photo_recognition.limits import FETCHED, Failed
 from passby.node.features.photo_recognition.model_download import HUB, FetchError, fetch
 
-SOURCE, WHOLE = at_the_hub()
+SOURCE, WHOLE = hub_file()
 
 
 class Hub(HTTPServer):

@@ -12,9 +12,9 @@ import pytest
 import zxingcpp
 from tests.node.features.photo_recognition.colour_model import photo, weights
 from tests.node.pictures.test_barcode_reader_rotation import photo as photo_of_code
-from tests.node.web.asking import Answer, ask
-from tests.node.web.browsers import Browser, listed, seen, words
-from tests.node.web.conftest import both
+from tests.node.web.browsers import Browser, page_text, publish_listing, wait_for_listing
+from tests.node.web.conftest import browser_pair
+from tests.node.web.http_client import PageResponse, http_request
 
 from passby.geo.lexicon.classify import called
 from passby.node.features.photo_recognition.embedding_matching import ThingVectors
@@ -23,8 +23,8 @@ from passby.node.lab.bench import photo_recognition as bench
 from passby.node.lab.demo.local_cluster import wait_for
 from passby.protocol.errors import LocalError, RefusedError
 
-__all__ = ["both"]
-STARTED_BY = ("tests.node.features.photo_recognition.overheard",)
+__all__ = ["browser_pair"]
+STARTED_BY = ("tests.node.features.photo_recognition.recording_cli",)
 RED, GREEN, BLUE = (250, 0, 0), (0, 250, 0), (0, 0, 250)
 
 
@@ -34,19 +34,21 @@ def put_model(home: Path) -> None:
 
 
 @pytest.fixture(scope="module")
-def anna(both: tuple[Browser, Browser]) -> Browser:
+def anna(browser_pair: tuple[Browser, Browser]) -> Browser:
     """Return the browser of a user who has the photo recognition model installed."""
-    put_model(both[0].home.home.path)
-    return both[0]
+    put_model(browser_pair[0].home.home.path)
+    return browser_pair[0]
 
 
 @pytest.fixture(scope="module")
-def bo(both: tuple[Browser, Browser]) -> Browser:
+def bo(browser_pair: tuple[Browser, Browser]) -> Browser:
     """Return the browser of a user who offers three frying pans and has no recognition model."""
     for minor in (300, 400, 900):
         price = {"minor": minor, "per_amount": 1, "currency": "EUR"}
-        seen(both[0], listed(both[1], name="Old frying pan", price=price))
-    return both[1]
+        wait_for_listing(
+            browser_pair[0], publish_listing(browser_pair[1], name="Old frying pan", price=price)
+        )
+    return browser_pair[1]
 
 
 def upload_photo(browser: Browser, jpeg: bytes) -> str:
@@ -57,7 +59,7 @@ def names(browser: Browser, jpeg: bytes) -> list[dict[str, Any]]:
     return list(browser.home.get(f"/v1/pictures/{upload_photo(browser, jpeg)}/names")["names"])
 
 
-def fields(answer: Answer) -> dict[str, str]:
+def fields(answer: PageResponse) -> dict[str, str]:
     found = re.findall(r'<input [^>]*?name="([^"]+)"[^>]*? value="([^"]*)"', answer.page)
     return {name: html.unescape(value) for name, value in found}
 
@@ -68,7 +70,7 @@ def add_item(browser: Browser, name: str, *pictures: str, **product: str) -> Non
 
 
 def offered(browser: Browser, **form: str) -> dict[str, Any]:
-    lot = browser.post("/offer", **form).goes_to.removeprefix("/thing/").partition("?")[0]
+    lot = browser.post("/offer", **form).location.removeprefix("/thing/").partition("?")[0]
     return dict(browser.home.get(f"/v1/lots/{lot}"))
 
 
@@ -81,18 +83,20 @@ def test_photo_recognition_suggests_a_name_a_category_and_the_local_price(
     assert first == {"name": "Frying pan", "category": "kitchen", "price": price, "is_sure": True}
     assert [one["is_sure"] for one in others] == [False, False]
     sent = {"pictures": upload_photo(anna, photo(RED))}
-    german = ask(anna._origin, "/photo/names", sent, Cookie=anna._cookie, Accept_Language="de")
+    german = http_request(
+        anna._origin, "/photo/names", sent, Cookie=anna._cookie, Accept_Language="de"
+    )
     assert re.search(r'value="(Pfanne|Bratpfanne)" data-price="4\s€" data-sure', german.page)
 
 
 @pytest.mark.e2e
 def test_an_unrecognised_photo_gives_no_suggestion(anna: Browser) -> None:
-    assert words(anna.post_file("/photo/names", "photo", photo(BLUE))) == ""
+    assert page_text(anna.post_file("/photo/names", "photo", photo(BLUE))) == ""
 
 
 @pytest.mark.e2e
 def test_a_file_that_is_not_a_photo_is_reported(anna: Browser) -> None:
-    assert "cannot be read" in words(anna.post_file("/photo/names", "photo", b"a note"))
+    assert "cannot be read" in page_text(anna.post_file("/photo/names", "photo", b"a note"))
 
 
 @pytest.mark.e2e
@@ -104,7 +108,7 @@ def test_a_photo_of_a_known_barcode_suggests_the_product_name_without_parsing_it
     page = anna.post_file("/photo/names", "photo", code).page
     (what,) = re.findall(r'value="([^"]*)" data-price="" data-sure', page)
     assert 'data-gtin="4012345111118"' in page
-    assert "check digit" in words(anna.post("/offer", what="Tea", gtin="4012345111119"))
+    assert "check digit" in page_text(anna.post("/offer", what="Tea", gtin="4012345111119"))
     lot = offered(anna, what=html.unescape(what), gtin="4012345111118")
     said = lot["name"], lot["price"]["minor"], lot["gtin"]
     assert said == ("7\N{DOUBLE PRIME} Up for 2 euro", 0, "4012345111118")
@@ -137,13 +141,13 @@ def test_a_photo_finds_offers_and_own_items_without_being_sent_to_anyone(
     add_item(anna, "Grandma’s", upload_photo(anna, photo((240, 0, 0))))
     add_item(anna, "Tent", "tent.jpg")
     before, dialled = (folder.with_suffix(one).read_bytes() for one in (".sent", ".dialled"))
-    found = anna.post_file("/photo", "photo", photo((230, 0, 0))).goes_to
+    found = anna.post_file("/photo", "photo", photo((230, 0, 0))).location
     picture, page = found.partition("=")[2], anna.read(found)
     assert "In My items Grandma’s Skillet Near you" in page
     assert "Old frying pan" in page
     anna.read(f"{found}&several=1")
     assert "no longer available" in anna.read("/photo", picture="ab" * 44)
-    seen(bo, listed(anna, name="Something else"))
+    wait_for_listing(bo, publish_listing(anna, name="Something else"))
     sent = folder.with_suffix(".sent").read_bytes().removeprefix(before)
     assert b"Something else" in sent
     named = bytes.fromhex(picture)
@@ -152,7 +156,7 @@ def test_a_photo_finds_offers_and_own_items_without_being_sent_to_anyone(
     secrets = [named[:16], named[32:], picture[:16].encode(), b"\xab" * 16, b"rying", b"kitchen"]
     assert [one for one in (*secrets, *pixels) if one in sent] == []
     assert folder.with_suffix(".dialled").read_bytes() == dialled
-    seen(bo, offered(anna, what="Frying pan", pictures=picture)["id"])
+    wait_for_listing(bo, offered(anna, what="Frying pan", pictures=picture)["id"])
     assert named in folder.with_suffix(".sent").read_bytes()
 
 
@@ -185,28 +189,30 @@ def test_several_offers_from_one_photo_are_published_atomically_and_only_once(
 
     picture = upload_photo(anna, photo(RED, GREEN))
     form = fields(anna.get("/photo", picture=picture, several="1"))
-    assert "Select at least one item" in words(anna.post("/photo/offers", **form))
+    assert "Select at least one item" in page_text(anna.post("/photo/offers", **form))
     form |= {
         key.replace("what", "take"): "on"
         for key, what in form.items()
         if what.startswith(("Frying", "Lemons"))
     }
     assert anna.post("/photo/offers", **form | {"what-2": "3 euro"}).status == 422
-    assert "or the quantity?" in words(anna.post("/photo/offers", **form | {"what-2": "Hammer 3"}))
+    assert "or the quantity?" in page_text(
+        anna.post("/photo/offers", **form | {"what-2": "Hammer 3"})
+    )
     assert up() == []
     for _ in range(2):
-        assert anna.post("/photo/offers", **form).goes_to == "/things"
+        assert anna.post("/photo/offers", **form).location == "/things"
     assert up() == [("Frying pan", 400), ("Lemons", 0)]
 
 
 @pytest.mark.e2e
 def test_the_model_download_needs_consent_and_a_failure_is_reported(bo: Browser) -> None:
     asked = bo.post_file("/photo/names", "photo", photo(RED))
-    assert "Yes, download it (372 MB)" in words(asked)
+    assert "Yes, download it (372 MB)" in page_text(asked)
     assert not (bo.home.home.path / FILE).parent.exists()
     with pytest.raises(LocalError, match="model isn't installed"):
         names(bo, photo(RED))
-    assert bo.post("/photo/model", wanted="yes").goes_to == "/photo"
+    assert bo.post("/photo/model", wanted="yes").location == "/photo"
     wait_for("the failure", lambda: "downloaded while HF_HUB_OFFLINE" in bo.read("/photo"))
     assert bo.post_file("/offer", "photo", photo(RED), what="Pot").status == 303
 
@@ -220,7 +226,7 @@ def test_a_damaged_model_is_deleted_automatically_and_an_intact_model_on_request
     data = bytearray(file.read_bytes())
     data[len(data) // 2] ^= 1
     file.write_bytes(data)
-    said = words(bo.post_file("/photo/names", "photo", photo(RED)))
+    said = page_text(bo.post_file("/photo/names", "photo", photo(RED)))
     assert "damaged and has been deleted" in said
     assert "Yes, download it" in said
     file.write_bytes(data)

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from PIL import Image
 from tests.node.web.browsers import CELL
-from tests.node.web.every_state import listed, lot
+from tests.node.web.every_state import listing_body, publish_listings
 from tests.private_state import stored_bytes
 
 from passby.node.clock import machine_clock
@@ -50,7 +50,7 @@ def test_the_public_board_shows_only_opted_in_offers_and_reflects_edits_pauses_a
         hub.start()
         nodes.callback(hub.stop)
         hub.wait_until_up()
-        (private,) = listed(hub, lot("Private piano"))
+        (private,) = publish_listings(hub, listing_body("Private piano"))
         # Bo's node claims consent to show another author's offer on the board.
         (bo.home.path / "board-consent.json").write_text(json.dumps([private]))
         bo.start()
@@ -65,12 +65,14 @@ def test_the_public_board_shows_only_opted_in_offers_and_reflects_edits_pauses_a
         with pytest.raises(LocalError, match="listed on this device"):
             bo.post(f"/v1/lots/{private}/board")
 
-        early = lot("Friends first", trusted_until_ms=machine_clock() + 3_600_000)
+        early = listing_body("Friends first", trusted_until_ms=machine_clock() + 3_600_000)
         photo = io.BytesIO()
         Image.new("RGB", (64, 48), "teal").save(photo, "JPEG")
         picture = bo.client.call("POST", "/v1/pictures", body=photo.getvalue())["picture"]
-        pictured = lot("Ladder", pictures=[picture], text="<b>Wooden</b>")
-        ladder, drill, friends, kettle = listed(bo, pictured, lot("Drill"), early, lot("Kettle"))
+        pictured = listing_body("Ladder", pictures=[picture], text="<b>Wooden</b>")
+        ladder, drill, friends, kettle = publish_listings(
+            bo, pictured, listing_body("Drill"), early, listing_body("Kettle")
+        )
         for offer_id in (friends, drill):
             bo.post(f"/v1/lots/{offer_id}/board")
         assert bo.run_command("community", "board", "add", "ladder").returncode == 0

@@ -11,7 +11,14 @@ from typing import Any
 
 import pytest
 from tests.node.bystanders import assert_records_hidden
-from tests.node.cli.neighbours import Capture, Neighbour, at_terminal, join, joined, refused
+from tests.node.cli.neighbours import (
+    Capture,
+    Neighbour,
+    cli_error_lines,
+    connected_pair,
+    join,
+    run_in_terminal,
+)
 from tests.polling import until
 from tests.private_state import stored_bytes
 
@@ -27,7 +34,7 @@ Trio = tuple[Neighbour, Neighbour, Neighbour]
 
 @pytest.fixture
 def people(tmp_path: Path) -> Iterator[Trio]:
-    with joined(tmp_path, "Ferit", "Mira") as (ferit, mira):
+    with connected_pair(tmp_path, "Ferit", "Mira") as (ferit, mira):
         jonas = Neighbour(tmp_path / "j", "Jonas", "52.376,4.884")
         try:
             assert jonas.up()[0] == 0
@@ -40,8 +47,10 @@ def people(tmp_path: Path) -> Iterator[Trio]:
 def hand_over(capsys: Capture, seller: Neighbour, buyer: Neighbour, trade: str) -> None:
     until(lambda: seller.code("accept", trade) == 0)
     for party in (seller, buyer):
-        until(lambda: party.says(capsys, "trade", "show", trade)["state"] == "CONFIRMED")  # noqa: B023
-    seller.says(capsys, "handover", trade, buyer.says(capsys, "trade", "show", trade)["code"])
+        until(lambda: party.run_json(capsys, "trade", "show", trade)["state"] == "CONFIRMED")  # noqa: B023
+    seller.run_json(
+        capsys, "handover", trade, buyer.run_json(capsys, "trade", "show", trade)["code"]
+    )
 
 
 def assert_hidden(bystander: Neighbour, buyer: Neighbour, name: str, trade: str) -> None:
@@ -70,7 +79,7 @@ def test_a_second_hand_owner_can_subscribe_to_refills_order_them_and_cancel(
     ferit, mira, jonas = people
 
     def run(who: Neighbour, line: str) -> Any:
-        return who.says(capsys, *shlex.split(line))
+        return who.run_json(capsys, *shlex.split(line))
 
     def refill() -> Any:
         return next(iter(run(jonas, "refill")["refills"]), None)
@@ -82,7 +91,7 @@ def test_a_second_hand_owner_can_subscribe_to_refills_order_them_and_cancel(
     codes = tmp_path / "codes.csv"
     run(ferit, f"maker mint 10 bottles of 500 ml brake fluid --out {codes}")
     with codes.open(newline="") as file:
-        mira.says(capsys, "thing", "add", next(csv.DictReader(file))["code"])
+        mira.run_json(capsys, "thing", "add", next(csv.DictReader(file))["code"])
     lot = run(mira, "thing offer brake fluid for 4 euro")["id"]
     until(lambda: run(jonas, "find brake fluid")["lots"])
     hand_over(capsys, mira, jonas, run(jonas, f"buy {lot} --yes")["id"])
@@ -90,10 +99,10 @@ def test_a_second_hand_owner_can_subscribe_to_refills_order_them_and_cancel(
     run(jonas, "thing add Volvo V70")
     run(jonas, "thing measure Volvo 128,000 km")
 
-    assert "price and an interval" in ferit.refuses(capsys, 2, "maker", "refill", "brake fluid")
+    assert "price and an interval" in ferit.run_failing(capsys, 2, "maker", "refill", "brake fluid")
     run(ferit, "maker notice offer 'Refill subscription: brake fluid for 12 euro every 15000 km'")
     until(notifications)
-    assert "To cancel" in at_terminal(jonas, "refill subscribe", "")
+    assert "To cancel" in run_in_terminal(jonas, "refill subscribe", "")
     assert "reaches 143000 km" in refill()["text"]
     assert run(mira, "refill list")["refills"] == []
     run(ferit, "maker refill brake fluid --price 9.90 --every '20000 km'")
@@ -114,14 +123,15 @@ def test_a_second_hand_owner_can_subscribe_to_refills_order_them_and_cancel(
             "Mira has 400 ml spare for €3. Ferit sells 500 ml for €9.90."
         ),
     ]
-    assert "3.00 EUR from Mira" in jonas.refuses(capsys, 2, "refill", "order")
+    assert "3.00 EUR from Mira" in jonas.run_failing(capsys, 2, "refill", "order")
     assert (
-        "Only the seller sees your name" in refused(jonas, capsys, "refill order --confirm 1EUR")[0]
+        "Only the seller sees your name"
+        in cli_error_lines(jonas, capsys, "refill order --confirm 1EUR")[0]
     )
     assert jonas.code("refill", "order", "--maker", "--confirm", "9EUR") != 0
     assert refill()["state"] == "due"
 
-    hint = next(line for line in jonas.shows(capsys, "refill").splitlines() if "--maker" in line)
+    hint = next(line for line in jonas.run_text(capsys, "refill").splitlines() if "--maker" in line)
     trade = run(jonas, hint.replace("passby ", "", 1))["id"]
     assert refill()["trade"] == trade
     hand_over(capsys, ferit, jonas, trade)

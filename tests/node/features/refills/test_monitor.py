@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 import trio
-from tests.node.networks import MemoryMaker
+from tests.node.networks import MemoryNetworkFactory
 from tests.node.street import AWAY, Household, Street, street
 from trio.testing import MockClock
 
@@ -33,7 +33,7 @@ NAME = "Brake fluid DOT 4"
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -102,10 +102,10 @@ class Owner:
         await wait_until(lambda: seller.trade(trade))
         await seller.participant.trading.trade_service.accept(trade)
         for party in (self.home, seller):
-            await party.sees(trade, TradeState.CONFIRMED)
+            await party.wait_for_trade(trade, TradeState.CONFIRMED)
         assert self.subscriptions.open_order(self.subscriptions.every()[0]) is not None
         await seller.participant.trading.trade_service.handover(trade, self.home.code(trade), None)
-        await self.home.sees(trade, TradeState.IN_CUSTODY)
+        await self.home.wait_for_trade(trade, TradeState.IN_CUSTODY)
         await self.monitor.catch_up()
 
 
@@ -134,7 +134,7 @@ async def offer_refills(maker: Household, **interval: int) -> bytes:
 
 
 async def subscriber(lane: Street, **interval: int) -> tuple[Household, Owner, OwnThing, bytes]:
-    volt, home = await lane.settle("volt", "jo")
+    volt, home = await lane.start_connected("volt", "jo")
     owner = Owner(home)
     bottle = await owner.add_bottle(volt)
     return volt, owner, bottle, await offer_refills(volt, **interval)

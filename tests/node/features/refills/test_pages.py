@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 from tests.node.test_node_founding_story import Terminal
-from tests.node.web.browsers import Browser, words
-from tests.node.web.conftest import both  # noqa: F401 - a fixture
+from tests.node.web.browsers import Browser, page_text
+from tests.node.web.conftest import browser_pair  # noqa: F401 - a fixture
 
 from passby.node.lab.demo.local_cluster import wait_for
 
@@ -16,10 +16,10 @@ pytestmark = pytest.mark.e2e
 
 
 def test_a_refill_with_an_interval_in_miles_can_be_offered_subscribed_ordered_and_cancelled(
-    both: tuple[Browser, Browser],  # noqa: F811
+    browser_pair: tuple[Browser, Browser],  # noqa: F811
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    maker, owner = both
+    maker, owner = browser_pair
     maker_cli, owner_cli = Terminal(maker.home, capsys), Terminal(owner.home, capsys)
 
     def refill() -> Any:
@@ -96,7 +96,7 @@ def test_a_refill_with_an_interval_in_miles_can_be_offered_subscribed_ordered_an
     assert "offers refills" not in home
     owner.post(f"{path}/subscribe")
     owner.post(f"{path}/cancel")
-    assert "Your order is still open" in words(owner.get("/refills", cancelled="", trade=trade))
+    assert "Your order is still open" in page_text(owner.get("/refills", cancelled="", trade=trade))
 
     # An offer can be dismissed without subscribing.
     maker_cli("maker refill de-icer for 3 pounds every 8 weeks --all")

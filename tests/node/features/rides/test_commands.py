@@ -29,24 +29,26 @@ def ann(tmp_path: Path) -> Iterator[Neighbour]:
 def test_a_ride_publishes_listings_only_when_asked_and_dropping_it_withdraws_them(
     ann: Neighbour, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    quiet = ann.says(capsys, *WAY, "--capacity", "20kg", "--capacity", "200l")
+    quiet = ann.run_json(capsys, *WAY, "--capacity", "20kg", "--capacity", "200l")
     assert quiet["capacity"] == {"GRM": 20_000, "MLT": 200_000}
     assert quiet["published"] == []
     wish = ("--publish", "Eggs", "--category", "food/eggs", "--amount", "6 pieces")
-    told = ann.says(capsys, *WAY, *wish, "--price", "2EUR")
+    told = ann.run_json(capsys, *WAY, *wish, "--price", "2EUR")
     cells = [one["cell"] for one in told["published"]]
     assert len(cells) == len(set(cells)) >= 3
     assert {one["side"] for one in told["published"]} == {"request"}
-    words = ann.shows(capsys, "ride")
+    words = ann.run_text(capsys, "ride")
     assert "Public, signed with your device's key" in words
     assert "Exact positions stay private" in words
-    offered = ann.says(capsys, *WAY, "--offer-seats", "2", "--boot", "200", "--boot-price", "5EUR")
+    offered = ann.run_json(
+        capsys, *WAY, "--offer-seats", "2", "--boot", "200", "--boot-price", "5EUR"
+    )
     assert [one["name"] for one in offered["published"]] == ["Seat in a car", "Room in the boot"]
-    gone = ann.says(capsys, "ride", "--drop", told["id"])
+    gone = ann.run_json(capsys, "ride", "--drop", told["id"])
     assert gone["taken_back"] == gone["published"] == len(cells)
-    assert ann.says(capsys, "ride", "--drop", offered["id"])["taken_back"] == 2
-    assert ann.says(capsys, "ride", "--drop", quiet["id"])["published"] == 0
-    assert ann.says(capsys, "ride")["rides"] == []
+    assert ann.run_json(capsys, "ride", "--drop", offered["id"])["taken_back"] == 2
+    assert ann.run_json(capsys, "ride", "--drop", quiet["id"])["published"] == 0
+    assert ann.run_json(capsys, "ride")["rides"] == []
 
 
 def test_the_exact_location_from_a_seller_is_used_for_the_detour(
@@ -55,24 +57,24 @@ def test_the_exact_location_from_a_seller_is_used_for_the_detour(
     ben = Neighbour(tmp_path / "ben", "Ben", "52.375,4.890")
     assert ben.up()[0] == 0
     try:
-        ben.says(capsys, "join", ann.says(capsys, "invite")["link"])
+        ben.run_json(capsys, "join", ann.run_json(capsys, "invite")["link"])
         words = ("give", "Eggs", "--category", "food/eggs", "--amount", "6 pieces")
-        lot = ann.says(capsys, *words)["id"]
-        until(lambda: ben.says(capsys, "book")["lots"])
+        lot = ann.run_json(capsys, *words)["id"]
+        until(lambda: ben.run_json(capsys, "book")["lots"])
         way = ("ride", "--from", "52.375,4.86", "--to", "52.375,4.91")
-        (stop,) = ben.says(capsys, *way)["stops"]
+        (stop,) = ben.run_json(capsys, *way)["stops"]
         assert not stop["exact"]
-        ben.says(capsys, "ride", "--ask", lot)
-        until(lambda: ann.says(capsys, "quotes")["bids"])
+        ben.run_json(capsys, "ride", "--ask", lot)
+        until(lambda: ann.run_json(capsys, "quotes")["bids"])
         window = f"{datetime.now(UTC).date()}T00:00/P2D"
         place = ("--place", "52.37512,4.88401", "--window", window)
-        ann.says(capsys, "quote", lot, "--lot", lot, "--price", "free", *place)
-        until(lambda: ben.says(capsys, "quotes")["quotes"])
-        assert "at 52.37512,4.88401" in ben.shows(capsys, "quotes")
-        ((stop,),) = (ride["stops"] for ride in ben.says(capsys, "ride")["rides"])
+        ann.run_json(capsys, "quote", lot, "--lot", lot, "--price", "free", *place)
+        until(lambda: ben.run_json(capsys, "quotes")["quotes"])
+        assert "at 52.37512,4.88401" in ben.run_text(capsys, "quotes")
+        ((stop,),) = (ride["stops"] for ride in ben.run_json(capsys, "ride")["rides"])
         assert stop["exact"]
         assert stop["likelihood"] == 1
-        assert "exact" in ben.shows(capsys, "ride")
+        assert "exact" in ben.run_text(capsys, "ride")
     finally:
         ben.down()
 
@@ -101,7 +103,7 @@ def test_the_exact_location_from_a_seller_is_used_for_the_detour(
 def test_an_invalid_ride_gives_a_one_line_error_with_advice(
     ann_once: Neighbour, capsys: pytest.CaptureFixture[str], words: tuple[str, ...], says: str
 ) -> None:
-    assert says in ann_once.refuses(capsys, 2, *words)
+    assert says in ann_once.run_failing(capsys, 2, *words)
 
 
 @pytest.fixture(scope="module")
@@ -122,7 +124,7 @@ def test_reading_gps_positions_from_stdin_skips_invalid_lines(
     monkeypatch.setattr(sys, "stdin", io.StringIO(lines))
     assert ann_once.code("ride", "--follow") == 0
     capsys.readouterr()
-    (ride,) = ann_once.says(capsys, "ride")["rides"]
+    (ride,) = ann_once.run_json(capsys, "ride")["rides"]
     assert ride["places"] == [[52.37, 4.92]]
     assert ride["heading_deg"] == 90
     fixes = (
@@ -131,7 +133,7 @@ def test_reading_gps_positions_from_stdin_skips_invalid_lines(
     monkeypatch.setattr(sys, "stdin", io.StringIO(fixes))
     assert ann_once.code("ride", "--follow") == 0
     capsys.readouterr()
-    (ride,) = ann_once.says(capsys, "ride")["rides"]
+    (ride,) = ann_once.run_json(capsys, "ride")["rides"]
     assert ride["heading_deg"] == pytest.approx(90, abs=1)
     assert 20 < ride["speed_km_h"] < 28
 
@@ -142,18 +144,18 @@ def test_a_seat_offer_matches_only_the_ride_request_with_the_same_destination_an
     ben = Neighbour(tmp_path / "ben", "Ben", "52.375,4.890")
     assert ben.up()[0] == 0
     try:
-        ben.says(capsys, "join", ann.says(capsys, "invite")["link"])
+        ben.run_json(capsys, "join", ann.run_json(capsys, "invite")["link"])
         for elsewhere in ("to Zaandam tomorrow at 9:00", "to the station tomorrow at 18:00"):
-            ben.says(capsys, "request", "ride", *elsewhere.split())
-        asked = ben.says(capsys, "request", "ride", "to the station tomorrow 9:00")
+            ben.run_json(capsys, "request", "ride", *elsewhere.split())
+        asked = ben.run_json(capsys, "request", "ride", "to the station tomorrow 9:00")
         words = "to the station tomorrow at 9:00, 2 seats"
-        offered = ann.says(capsys, "ride", *words.split())
+        offered = ann.run_json(capsys, "ride", *words.split())
         (seats,) = offered["published"]
-        until(lambda: ben.says(capsys, "book")["lots"])
-        (match,) = ben.says(capsys, "matches")["matches"]
+        until(lambda: ben.run_json(capsys, "book")["lots"])
+        (match,) = ben.run_json(capsys, "matches")["matches"]
         assert (match["offer"]["id"], match["request"]["id"]) == (seats["id"], asked["id"])
         assert match["offer"]["remaining"] == 2
         assert match["offer"]["way"]["to"] == "Amsterdam"
-        assert "Seat in a car: within Amsterdam" in ben.shows(capsys, "book")
+        assert "Seat in a car: within Amsterdam" in ben.run_text(capsys, "book")
     finally:
         ben.down()

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 import msgspec
 import pytest
 from tests.node.bystanders import assert_hidden
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.geo.book_lots import Side
@@ -47,7 +47,7 @@ BOOT = capacity_offer("carriage/boot", "MLT", 200_000)
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -71,7 +71,7 @@ async def publish(who: Household, ride: Ride, wish: Listing | None, *rooms: List
 async def test_a_request_along_a_ride_is_matched_by_peers_until_it_is_withdrawn(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list(name="Eggs", category="food/eggs", unit="H87", amount=12, price=GIFT)
     ride = await publish(ben, ride_from(ben), EGGS)
     requests = ann.participant.market.requests
@@ -87,7 +87,7 @@ async def test_a_request_along_a_ride_is_matched_by_peers_until_it_is_withdrawn(
 async def test_a_request_published_along_a_ride_reveals_only_coarse_cells_and_whole_hours(
     lane: Street,
 ) -> None:
-    (ben,) = await lane.settle("ben")
+    (ben,) = await lane.start_connected("ben")
     ride = await publish(ben, ride_from(ben), EGGS)
     for text in ride.listed:
         record = ben.participant.chains.reader.record(bytes.fromhex(text))
@@ -102,7 +102,7 @@ async def test_a_request_published_along_a_ride_reveals_only_coarse_cells_and_wh
 async def test_two_routes_through_the_same_cells_and_hours_publish_identical_entries(
     lane: Street,
 ) -> None:
-    (ben,) = await lane.settle("ben")
+    (ben,) = await lane.start_connected("ben")
     latitude, longitude = centre_of(ben.home)
     depart_ms = (machine_clock() // HOUR_MS + 2) * HOUR_MS + 5 * MINUTE_MS
     said = [
@@ -124,7 +124,7 @@ async def test_two_routes_through_the_same_cells_and_hours_publish_identical_ent
 async def test_seats_and_cargo_space_are_two_listings_with_the_rides_route_and_time(
     lane: Street,
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     ride = await publish(ben, ride_from(ben), None, SEATS, BOOT)
     seats, boot = (bytes.fromhex(text) for text in ride.listed)
     await eventually(lambda: ann.has_lot(seats) and ann.has_lot(boot))
@@ -143,16 +143,16 @@ async def test_seats_and_cargo_space_are_two_listings_with_the_rides_route_and_t
 
 @pytest.mark.slow
 async def test_an_agreed_seat_survives_the_withdrawal_of_its_ride(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     ride = await publish(ben, ride_from(ben), None, SEATS, BOOT)
     seats, boot = (bytes.fromhex(text) for text in ride.listed)
     await eventually(lambda: ann.has_lot(seats))
     trade = await ann.participant.trading.trade_service.propose(seats, 1)
-    await ben.sees(trade.id, TradeState.PROPOSED)
+    await ben.wait_for_trade(trade.id, TradeState.PROPOSED)
     await ben.participant.trading.trade_service.accept(trade.id)
-    await ann.sees(trade.id, TradeState.CONFIRMED)
+    await ann.wait_for_trade(trade.id, TradeState.CONFIRMED)
     assert await ride_listings(ben).take_back(ride) == 1
-    await ben.sees(trade.id, TradeState.CONFIRMED)
+    await ben.wait_for_trade(trade.id, TradeState.CONFIRMED)
     stock = ben.participant.chains.reader.lot(boot)
     assert stock is not None
     assert stock.remaining == 0
@@ -160,16 +160,16 @@ async def test_an_agreed_seat_survives_the_withdrawal_of_its_ride(lane: Street) 
 
 @pytest.mark.slow
 async def test_seats_and_cargo_space_are_reserved_together_or_not_at_all(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await ben.vouch(ann)  # a stranger can reserve only one listing at a time
     ride = await publish(ben, ride_from(ben), None, SEATS, BOOT)
     seats, boot = (bytes.fromhex(text) for text in ride.listed)
     await eventually(lambda: ann.has_lot(seats) and ann.has_lot(boot))
     desk = ann.participant.trading.trade_service
     both = await desk.propose(seats, 2, more=[(boot, 120_000)])
-    await ben.sees(both.id, TradeState.PROPOSED)
+    await ben.wait_for_trade(both.id, TradeState.PROPOSED)
     await ben.participant.trading.trade_service.accept(both.id)
-    done = await ann.sees(both.id, TradeState.CONFIRMED)
+    done = await ann.wait_for_trade(both.id, TradeState.CONFIRMED)
     assert [leg.amount for leg in done.legs] == [2, 120_000]
     # No seat is left, so a proposal for a seat and cargo space gets neither.
     with pytest.raises(RefusedError):
@@ -182,7 +182,7 @@ async def test_invalid_ride_listings_are_refused(
     lane: Street,
 ) -> None:
     """Seats need a destination and must be offers. Goods wanted along the way must be requests."""
-    (ben,) = await lane.settle("ben")
+    (ben,) = await lane.start_connected("ben")
     moving = ride_from(ben, places=(centre_of(ben.home),), heading_deg=90.0)
     with pytest.raises(UsageError, match="needs a destination"):
         ride_listings(ben).drafts(moving, None, [SEATS])
@@ -195,13 +195,13 @@ async def test_invalid_ride_listings_are_refused(
 async def test_a_bystander_does_not_learn_who_takes_a_seat(
     autojump_clock: object, lane: Street
 ) -> None:
-    passenger, ben, cleo = await lane.settle("Annabel", "ben", "cleo")
+    passenger, ben, cleo = await lane.start_connected("Annabel", "ben", "cleo")
     fare = {**GIFT, "minor": 180_001}
     paid_seats = read_listed({**msgspec.to_builtins(SEATS), "price": fare})
     (seats,) = map(bytes.fromhex, (await publish(ben, ride_from(ben), None, paid_seats)).listed)
     await eventually(lambda: passenger.has_lot(seats))
     trade = await passenger.participant.trading.trade_service.propose(seats, 2)
-    await ben.sees(trade.id, TradeState.PROPOSED)
+    await ben.wait_for_trade(trade.id, TradeState.PROPOSED)
     await ben.participant.trading.trade_service.accept(trade.id)
-    await cleo.sees(trade.id, TradeState.CONFIRMED)
+    await cleo.wait_for_trade(trade.id, TradeState.CONFIRMED)
     assert_hidden(cleo.participant, passenger.participant, trade.id, 360_002)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.node.features.routes.travellers import now_ms, story
+from tests.node.features.routes.travellers import now_ms, simulated_test
 
 from passby.geo.cells import cell_at, topic_cell
 from passby.node.features.discovery.public.area import SearchArea
@@ -12,7 +12,7 @@ pytestmark = pytest.mark.slow
 ARNHEM, NIJMEGEN = (51.98, 5.91), (51.84, 5.86)
 
 
-@story
+@simulated_test
 async def test_public_discovery_looks_up_planned_routes_but_not_live_positions(driver, seller):
     node = driver.service.participant
     area = SearchArea(node)

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from tests.node.features.road_map.river_town import served, write_extract
+from tests.node.features.road_map.river_town import extract_server, write_extract
 
 from passby.node.features._road_map import worker
 
@@ -15,7 +15,7 @@ def extract(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="session")
-def built(extract: Path) -> Path:
+def built_map(extract: Path) -> Path:
     """Return the folder of the map that is built from `extract`."""
     worker.build(str(extract), extract.parent / "map")
     return extract.parent / "map"
@@ -23,5 +23,5 @@ def built(extract: Path) -> Path:
 
 @pytest.fixture
 def origin(extract: Path) -> Iterator[str]:
-    with served(extract.read_bytes()) as address:
+    with extract_server(extract.read_bytes()) as address:
         yield address

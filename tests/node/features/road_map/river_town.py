@@ -78,7 +78,7 @@ def install(home: Path, built: Path) -> None:
 
 
 @contextmanager
-def served(data: bytes) -> Iterator[str]:
+def extract_server(data: bytes) -> Iterator[str]:
     """Yield the origin of a server with a good extract, and with several broken links."""
 
     class Handler(BaseHTTPRequestHandler):

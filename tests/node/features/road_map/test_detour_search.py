@@ -37,22 +37,22 @@ def stop(found, place, window=None, resolution=8):
     return found.meeting(cell_at(*place, resolution), 0, window)
 
 
-def test_a_river_stops_cars_but_not_walkers_with_a_footbridge(built):
-    by_car = table(built)
+def test_a_river_stops_cars_but_not_walkers_with_a_footbridge(built_map):
+    by_car = table(built_map)
     assert by_car.length_m == pytest.approx(4_448, abs=5)
     assert by_car.line()[-1][2] == pytest.approx(4_448 / 25 * 3.6, abs=10)
     assert stop(by_car, ROADSIDE, resolution=12).detour_s == 0
     assert by_car.has_roads_in(cell_at(*ACROSS))
     assert stop(by_car, ACROSS) is None
     assert not by_car.has_roads_in(cell_at(*UNMAPPED))
-    assert stop(table(built, vehicle=Vehicle.FOOT, limit_s=4500), ACROSS)
+    assert stop(table(built_map, vehicle=Vehicle.FOOT, limit_s=4500), ACROSS)
 
 
-def test_a_detour_can_use_a_motorway_but_a_route_cannot_end_on_one(built):
-    found = table(built, limit_s=1800)
+def test_a_detour_can_use_a_motorway_but_a_route_cannot_end_on_one(built_map):
+    found = table(built_map, limit_s=1800)
     assert stop(found, VILLAGE).detour_s == pytest.approx(1_750, abs=30)
     assert cell_at(*VILLAGE) in found.reachable_cells(8)
-    assert table(built, START, at(4, -30)) is None
+    assert table(built_map, START, at(4, -30)) is None
 
 
 @pytest.mark.parametrize(
@@ -80,21 +80,21 @@ def test_a_trip_does_not_start_on_an_unconnected_street(tmp_path):
     assert table(tmp_path / "map", car_park[0], END).length_m == pytest.approx(4_448, abs=5)
 
 
-def test_a_route_with_an_endpoint_outside_the_map_gets_no_detour_table(built):
-    assert table(built, UNMAPPED, END) is None
-    assert table(built, (52.37, 4.88), (52.09, 5.12)) is None
+def test_a_route_with_an_endpoint_outside_the_map_gets_no_detour_table(built_map):
+    assert table(built_map, UNMAPPED, END) is None
+    assert table(built_map, (52.37, 4.88), (52.09, 5.12)) is None
 
 
-def test_a_user_supplied_trip_duration_scales_detour_and_passing_times(built):
-    plain = table(built)
-    slow = table(built, duration_s=round(2 * plain.line()[-1][2]))
+def test_a_user_supplied_trip_duration_scales_detour_and_passing_times(built_map):
+    plain = table(built_map)
+    slow = table(built_map, duration_s=round(2 * plain.line()[-1][2]))
     for field in ("detour_s", "passing_ms"):
         doubled = 2 * getattr(stop(plain, at(4, 0)), field)
         assert getattr(stop(slow, at(4, 0)), field) == pytest.approx(doubled, rel=0.02)
 
 
-def test_a_round_trip_passes_a_stop_at_different_times_on_the_way_out_and_back(built):
-    found = table(built, START, END, START)
+def test_a_round_trip_passes_a_stop_at_different_times_on_the_way_out_and_back(built_map):
+    found = table(built_map, START, END, START)
     assert stop(found, ROADSIDE, Window(0, 640_000)).passing_ms == pytest.approx(
         325_000, abs=90_000
     )

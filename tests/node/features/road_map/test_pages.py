@@ -60,12 +60,12 @@ def test_a_download_needs_consent_shows_progress_and_can_be_cancelled(start, tmp
     assert "estimated from straight lines" in anna.read("/routes")
 
 
-def test_a_guest_uses_the_hosts_map_but_cannot_change_it(start, tmp_path, built, extract):
+def test_a_guest_uses_the_hosts_map_but_cannot_change_it(start, tmp_path, built_map, extract):
     (tmp_path / "config.toml").touch()
     (tmp_path / "guests").mkdir()
     gus = start(tmp_path / "guests" / "gus")
     assert "Your host can add one." in gus.read("/road-map")
-    install(tmp_path, built)
+    install(tmp_path, built_map)
     gus.home.post("/v1/routes", ROUTE)
     wait_for("the table", lambda: gus.home.get("/v1/routes")["routes"][0]["detours"] == "roads")
     assert not (tmp_path / "roads/tables").exists()

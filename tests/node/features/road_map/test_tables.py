@@ -17,7 +17,7 @@ from tests.node.features.road_map.river_town import (
     install,
     needs_extra,
 )
-from tests.node.features.routes.travellers import monday, story
+from tests.node.features.routes.travellers import monday, simulated_test
 
 from passby.geo.cells import cell_at, topic_cell
 from passby.node.features._road_map import worker_process
@@ -47,11 +47,11 @@ async def passings(driver):
 
 
 @pytest.mark.core
-@story
+@simulated_test
 async def test_offers_along_a_route_are_matched_using_travel_times_from_the_road_map(
-    driver, seller, built
+    driver, seller, built_map
 ):
-    install(driver.service.home, built)
+    install(driver.service.home, built_map)
     await driver.search()
     roadside, _, village, unmapped = await publish(seller, ROADSIDE, ACROSS, VILLAGE, UNMAPPED)
     route = await add_route(driver)
@@ -65,14 +65,14 @@ async def test_offers_along_a_route_are_matched_using_travel_times_from_the_road
     assert notices == estimated
 
 
-@story
-async def test_adding_and_removing_a_map_changes_existing_routes(driver, seller, built):
+@simulated_test
+async def test_adding_and_removing_a_map_changes_existing_routes(driver, seller, built_map):
     await driver.search()
     assert (await add_route(driver))["detours"] == "estimate"
     across, village = await publish(seller, ACROSS, VILLAGE)
     assert [*await passings(driver)] == [across]
 
-    install(driver.service.home, built)
+    install(driver.service.home, built_map)
     await driver.get("/v1/road-map")
     await trio.sleep(10)
     assert [*await passings(driver)] == [village]
@@ -84,25 +84,25 @@ async def test_adding_and_removing_a_map_changes_existing_routes(driver, seller,
     assert not [path for path in (driver.service.home / "roads").rglob("*") if path.is_file()]
 
 
-@story
+@simulated_test
 async def test_the_node_subscribes_to_extra_areas_that_the_road_map_shows_to_be_reachable(
-    driver, seller, built
+    driver, seller, built_map
 ):
     subscribed = []
     driver.service.feature(RidesFeature).rides.on_topics(subscribed.append)
     await add_route(driver, limit_s=4800)
     assert topic_cell(cell_at(*FAR_VILLAGE)) not in subscribed[-1]
-    install(driver.service.home, built)
+    install(driver.service.home, built_map)
     await driver.get("/v1/road-map")
     await trio.sleep(10)
     assert topic_cell(cell_at(*FAR_VILLAGE)) in subscribed[-1]
 
 
-@story
+@simulated_test
 async def test_detour_tables_survive_a_restart_and_are_deleted_with_their_route(
-    driver, seller, built
+    driver, seller, built_map
 ):
-    install(driver.service.home, built)
+    install(driver.service.home, built_map)
     route = await add_route(driver)
     tables = driver.service.home / "roads/tables"
     outbound, back = tables.iterdir()
@@ -121,22 +121,22 @@ async def test_detour_tables_survive_a_restart_and_are_deleted_with_their_route(
     assert (outbound.exists(), back.exists()) == (False, False)
 
 
-@story
+@simulated_test
 async def test_detours_are_estimated_if_the_route_is_off_the_map_or_the_map_is_damaged(
-    driver, seller, built
+    driver, seller, built_map
 ):
-    install(driver.service.home, built)
+    install(driver.service.home, built_map)
     assert (await add_route(driver, UNMAPPED, END))["detours"] == "off_map"
     (_road_map_files.folder_of(driver.service.home, "01") / "edges.npy").write_bytes(b"damaged")
     assert (await add_route(driver))["detours"] == "estimate"
     assert "imported again" in (await driver.get("/v1/road-map"))["error"]
 
 
-@story
+@simulated_test
 async def test_the_road_map_respects_a_custom_trip_duration_and_applies_to_one_off_rides(
-    driver, seller, built
+    driver, seller, built_map
 ):
-    install(driver.service.home, built)
+    install(driver.service.home, built_map)
     assert (await add_route(driver, duration_s=1200))["duration_s"] == 1200
     roadside, _ = await publish(seller, ROADSIDE, ACROSS)
     ride = await driver.post("/v1/rides", places=[START, END], depart_ms=monday(14), limit_s=600)

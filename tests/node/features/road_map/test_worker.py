@@ -21,8 +21,8 @@ def failure_of(source, folder) -> Failure:
     return raised.value.failure
 
 
-def test_the_extracts_streets_and_addresses_can_be_found(built, tmp_path):
-    install(tmp_path, built)
+def test_the_extracts_streets_and_addresses_can_be_found(built_map, tmp_path):
+    install(tmp_path, built_map)
     (house,) = _streets.search(tmp_path, "7 Mill Ln, Westbank", None)
     assert house == ("Mill Lane 7, Westbank", *ROADSIDE, True, True)
     assert _streets.search(tmp_path, "Bridge Rd", None)[0].latitude == 47.1
@@ -85,17 +85,19 @@ def test_an_import_that_needs_too_much_memory_does_not_start(
     assert (tmp_path / "map/scratch/extract").stat().st_size == 0
 
 
-def test_a_download_follows_a_redirect_and_leaves_only_the_map(origin, extract, built, tmp_path):
+def test_a_download_follows_a_redirect_and_leaves_only_the_map(
+    origin, extract, built_map, tmp_path
+):
     url = f"{origin}/latest.osm.pbf"
     assert worker.measure(url).size_bytes == extract.stat().st_size
     worker.build(url, tmp_path / "map")
     for path in (tmp_path / "map").iterdir():
-        assert path.read_bytes() == (built / path.name).read_bytes()
+        assert path.read_bytes() == (built_map / path.name).read_bytes()
 
 
 def test_an_extract_gives_the_same_map_when_it_is_read_in_parts(
-    extract, built, tmp_path, monkeypatch
+    extract, built_map, tmp_path, monkeypatch
 ):
     monkeypatch.setattr(pbf_blocks, "_PART_BYTES", 1)
     worker.build(str(extract), tmp_path / "map")
-    assert (tmp_path / "map/edges.npy").read_bytes() == (built / "edges.npy").read_bytes()
+    assert (tmp_path / "map/edges.npy").read_bytes() == (built_map / "edges.npy").read_bytes()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 import trio
-from tests.node.features.routes.travellers import FLUID, START, monday, price, story
+from tests.node.features.routes.travellers import FLUID, START, monday, price, simulated_test
 
 from passby.node.features.routes.api import RoutesFeature
 from passby.node.features.routes.passers_by import is_passing_request
@@ -16,7 +16,7 @@ def requests_at(home):
     return list(home.service.participant.market.requests)
 
 
-@story
+@simulated_test
 async def test_a_request_published_along_a_route_ignores_the_coordinates_given_with_it(
     driver, seller
 ):
@@ -28,7 +28,7 @@ async def test_a_request_published_along_a_route_ignores_the_coordinates_given_w
     assert len({request.cell for request in requests_at(seller)}) == published["areas"]
 
 
-@story
+@simulated_test
 async def test_deleting_a_route_withdraws_only_its_own_requests(driver, seller):
     route, other = await driver.add_route(), await driver.add_route(return_minute=1100)
     await driver.post(f"/v1/routes/{route}/publish", lot=REQUEST, direction="back")
@@ -40,7 +40,7 @@ async def test_deleting_a_route_withdraws_only_its_own_requests(driver, seller):
 
 
 @pytest.mark.parametrize("knots", [(), ((monday(12), 800), (monday(20), 0))])
-@story
+@simulated_test
 async def test_all_requests_along_a_route_close_when_one_is_fulfilled(driver, seller, knots):
     route = await driver.add_route()
     lot = await seller.publish(price=price(800, *knots))
@@ -68,7 +68,7 @@ STORED_BIDS = """[{"lot": "LOT", "amount": 473, "total_minor": 236, "passing_ms"
     "until_ms": 1900007200000, "acknowledged_recalls": [], "request": "", "sent_ms": 1}]"""
 
 
-@story
+@simulated_test
 async def test_routes_and_bids_in_their_first_stored_formats_still_load(driver, seller):
     await driver.search()
     lot = await seller.publish()

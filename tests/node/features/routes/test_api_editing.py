@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 import trio
 from tests.node.features.routes.test_api_published_requests import ask_sellers, wanted
-from tests.node.features.routes.travellers import story
+from tests.node.features.routes.travellers import simulated_test
 
 from passby.protocol.errors import LocalError
 
@@ -14,7 +14,7 @@ async def passings(driver, lot):
     return (await driver.get(f"/v1/pickups/{lot}"))["passings"]
 
 
-@story
+@simulated_test
 async def test_editing_a_routes_times_or_destination_updates_its_matches(driver, seller):
     route, lot = await driver.add_route(), await seller.publish()
     await driver.search()
@@ -32,7 +32,7 @@ async def test_editing_a_routes_times_or_destination_updates_its_matches(driver,
     assert await passings(driver, lot) == []
 
 
-@story
+@simulated_test
 async def test_editing_a_route_withdraws_only_the_requests_published_along_changed_trips(
     driver, seller
 ):
@@ -44,7 +44,7 @@ async def test_editing_a_route_withdraws_only_the_requests_published_along_chang
     assert [lot["name"] for lot in await wanted(seller, radius_m=100_000)] == ["Engine oil"]
 
 
-@story
+@simulated_test
 async def test_an_invalid_route_edit_is_refused_and_changes_nothing(driver, seller):
     route = await driver.add_route()
     before = await driver.get("/v1/routes")

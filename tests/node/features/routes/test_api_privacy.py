@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 import trio
-from tests.node.every_byte import every_byte_sent
 from tests.node.features.live_position.phones import location, web_client
 from tests.node.features.routes.travellers import (
     END,
@@ -14,9 +13,10 @@ from tests.node.features.routes.travellers import (
     monday,
     now_ms,
     price,
-    story,
+    simulated_test,
 )
-from tests.node.features.sensors.test_sensors_privacy import cells, written
+from tests.node.features.sensors.test_sensors_privacy import cell_encodings, number_encodings
+from tests.node.traffic_capture import capture_traffic
 
 from passby.geo.cells import cell_at, parent_at, topic_cell
 from passby.node.features.discovery.route_peers import RoutePeerFinder
@@ -28,10 +28,10 @@ IN_BROWSER, IN_OWNTRACKS = (51.8123456, 5.7123456), (51.5654321, 6.1654321)
 
 @pytest.fixture
 def sent(monkeypatch):
-    return every_byte_sent(monkeypatch)
+    return capture_traffic(monkeypatch)
 
 
-@story
+@simulated_test
 async def test_no_route_point_or_position_is_sent_to_peers(driver, seller, sent):
     places = [
         {"name": f"Secret place {number}", "latitude": at[0], "longitude": at[1]}
@@ -70,7 +70,7 @@ async def test_no_route_point_or_position_is_sent_to_peers(driver, seller, sent)
     assert offer_cell.to_bytes(8, "big") in sent
     secrets = [b"Secret place", b"Unpublished search", route.encode(), token["password"].encode()]
     for point in (START, VIA, END, POSITION, IN_BROWSER, IN_OWNTRACKS):
-        secrets += [*written(point[0]), *written(point[1])]
+        secrets += [*number_encodings(point[0]), *number_encodings(point[1])]
     line = [
         tuple(a + (b - a) * step / 200 for a, b in zip(first, last, strict=True))
         for first, last in ((START, VIA), (VIA, END), (POSITION, POSITION))
@@ -79,5 +79,5 @@ async def test_no_route_point_or_position_is_sent_to_peers(driver, seller, sent)
     line += [IN_BROWSER, IN_OWNTRACKS]
     # The seller publishes the cell of the offer, which is on the route.
     public = {parent_at(offer_cell, resolution).to_bytes(8, "big") for resolution in (6, 7, 8)}
-    secrets += {cell for point in line for cell in cells(*point)} - public
+    secrets += {cell for point in line for cell in cell_encodings(*point)} - public
     assert not [secret for secret in secrets if secret in sent]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 import trio
-from tests.node.features.routes.travellers import FLUID, monday, price, story
+from tests.node.features.routes.travellers import FLUID, monday, price, simulated_test
 
 REQUEST = {**FLUID, "side": "request", "price": price(2000)}
 
@@ -20,7 +20,7 @@ async def wanted(home, **query):
     return (await home.get("/v1/book", side="request", **query))["lots"]
 
 
-@story
+@simulated_test
 async def test_a_request_published_along_a_route_is_listed_once_per_item_and_trip(driver, seller):
     route = await driver.add_route()
     await ask_sellers(driver, route)
@@ -35,7 +35,7 @@ async def test_a_request_published_along_a_route_is_listed_once_per_item_and_tri
     assert len(await wanted(driver, own=1)) == 3
 
 
-@story
+@simulated_test
 async def test_closing_a_route_request_closes_it_in_every_cell_and_leaves_other_requests_open(
     driver, seller
 ):
@@ -49,7 +49,7 @@ async def test_closing_a_route_request_closes_it_in_every_cell_and_leaves_other_
     assert len((await driver.get("/v1/ended"))["ended"]) == 1
 
 
-@story
+@simulated_test
 async def test_a_seller_with_two_offers_that_match_a_route_request_is_notified_once(driver, seller):
     await seller.publish()
     await ask_sellers(driver, await driver.add_route())
@@ -58,7 +58,7 @@ async def test_a_seller_with_two_offers_that_match_a_route_request_is_notified_o
     assert len((await seller.get("/v1/news"))["notices"]) == 1
 
 
-@story
+@simulated_test
 async def test_publishing_a_request_along_a_route_does_not_add_pickup_times_to_an_offer(
     driver, seller
 ):
@@ -72,7 +72,7 @@ async def test_publishing_a_request_along_a_route_does_not_add_pickup_times_to_a
 
 
 @pytest.mark.parametrize("knots", [(), ((monday(12), 800), (monday(20), 0))])
-@story
+@simulated_test
 async def test_a_pickup_found_by_a_saved_search_keeps_its_time_and_closes_the_published_request(
     driver, seller, knots
 ):

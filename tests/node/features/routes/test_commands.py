@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.cli.neighbours import Neighbour, at_terminal, refused, told
+from tests.node.cli.neighbours import Neighbour, cli_error_lines, cli_output, run_in_terminal
 
 from passby.node.cli.root_group import run
 from passby.node.parsing.times import local_zone
@@ -34,21 +34,21 @@ def lotte(daemon: Neighbour, capsys: Capture) -> Iterator[Neighbour]:
     """Yield the node, and afterwards delete everything that the test saved or published."""
     yield daemon
     for route in routes(daemon, capsys):
-        daemon.says(capsys, "route", "remove", route["id"])
-    for ride in daemon.says(capsys, "ride")["rides"]:
-        daemon.says(capsys, "ride", "--drop", ride["id"])
-    for search in daemon.says(capsys, "wish", "list")["wishes"]:
-        daemon.says(capsys, "wish", "drop", search["id"])
+        daemon.run_json(capsys, "route", "remove", route["id"])
+    for ride in daemon.run_json(capsys, "ride")["rides"]:
+        daemon.run_json(capsys, "ride", "--drop", ride["id"])
+    for search in daemon.run_json(capsys, "wish", "list")["wishes"]:
+        daemon.run_json(capsys, "wish", "drop", search["id"])
     for lot in public(daemon, capsys):
-        daemon.says(capsys, "close", lot["id"])
+        daemon.run_json(capsys, "close", lot["id"])
 
 
 def routes(node: Neighbour, capsys: Capture) -> Any:
-    return node.says(capsys, "route", "list")["routes"]
+    return node.run_json(capsys, "route", "list")["routes"]
 
 
 def public(node: Neighbour, capsys: Capture) -> Any:
-    books = (node.says(capsys, "book", "--own", *side) for side in ((), ("--wanted",)))
+    books = (node.run_json(capsys, "book", "--own", *side) for side in ((), ("--wanted",)))
     return list({lot["id"]: lot for book in books for lot in book["lots"]}.values())
 
 
@@ -66,21 +66,21 @@ def paste_hint(text: str, label: str) -> None:
 
 
 def test_a_route_can_be_added_listed_and_removed(lotte: Neighbour, capsys: Capture) -> None:
-    paste_hint(told(lotte, capsys, "route"), "You have no routes")
+    paste_hint(cli_output(lotte, capsys, "route"), "You have no routes")
     for line in ("route list", "routes", "my routes", "ride", "commute"):
-        shown = told(lotte, capsys, line)
+        shown = cli_output(lotte, capsys, line)
         assert "home → Utrecht" in shown, line
         assert "Monday to Friday at 07:30, back at 17:15" in shown, line
-    assert "Nothing that you are looking for" in told(lotte, capsys, "route pickups")
-    assert "No such listing on your way" in refused(lotte, capsys, "route request flour")[0]
-    told(lotte, capsys, "route remove Utrecht")
+    assert "Nothing that you are looking for" in cli_output(lotte, capsys, "route pickups")
+    assert "No such listing on your way" in cli_error_lines(lotte, capsys, "route request flour")[0]
+    cli_output(lotte, capsys, "route remove Utrecht")
     assert routes(lotte, capsys) == []
 
 
 def test_route_publish_creates_requests_and_prints_a_command_that_withdraws_them(
     lotte: Neighbour, capsys: Capture
 ) -> None:
-    told(lotte, capsys, "route add to Haarlem daily at 7:30")
+    cli_output(lotte, capsys, "route add to Haarlem daily at 7:30")
     shown = printed(lotte, capsys, "route publish brake fluid")
     assert {(lot["side"], lot["name"]) for lot in public(lotte, capsys)} == {
         ("request", "brake fluid")
@@ -104,7 +104,7 @@ def test_route_publish_creates_requests_and_prints_a_command_that_withdraws_them
 def test_a_sentence_about_a_recurring_journey_saves_a_route_and_publishes_nothing(
     lotte: Neighbour, capsys: Capture, line: str, weekdays: list[int], minute: int, vehicle: str
 ) -> None:
-    told(lotte, capsys, line)
+    cli_output(lotte, capsys, line)
     (route,) = routes(lotte, capsys)
     assert route["name"] == "home → Diemen"
     assert (route["weekdays"], route["depart_minute"]) == (weekdays, minute)
@@ -124,7 +124,7 @@ def test_a_one_off_ride_publishes_nothing_until_the_user_offers_a_seat(
     lotte: Neighbour, capsys: Capture, line: str
 ) -> None:
     shown = printed(lotte, capsys, line)
-    assert len(lotte.says(capsys, "ride")["rides"]) == 1
+    assert len(lotte.run_json(capsys, "ride")["rides"]) == 1
     assert routes(lotte, capsys) == public(lotte, capsys) == []
     paste_hint(shown, "To offer a seat")
     assert [lot["remaining"] for lot in public(lotte, capsys)] == [1]
@@ -137,7 +137,7 @@ def test_recurring_seats_are_offered_for_the_next_departure(
     assert "only the next departure" in printed(lotte, capsys, line)
     (lot,) = public(lotte, capsys)
     assert (lot["remaining"], lot["price"]["minor"]) == (2, 300)
-    (ride,) = lotte.says(capsys, "ride")["rides"]
+    (ride,) = lotte.run_json(capsys, "ride")["rides"]
     departure = datetime.fromtimestamp(ride["from_ms"] / 1000, local_zone())
     assert (departure.hour, departure.minute) == (7, 15)
     assert departure.weekday() in WORKDAYS
@@ -147,7 +147,7 @@ def test_recurring_seats_are_offered_for_the_next_departure(
 def test_seats_without_a_clear_departure_are_refused(
     lotte: Neighbour, capsys: Capture, days: str
 ) -> None:
-    refused(lotte, capsys, f"ride to Utrecht {days}, 2 seats")
+    cli_error_lines(lotte, capsys, f"ride to Utrecht {days}, 2 seats")
     assert public(lotte, capsys) == []
 
 
@@ -156,9 +156,9 @@ def test_the_cli_asks_for_confirmation_before_publishing_seats_on_a_ride(
 ) -> None:
     line = "ride to Utrecht tomorrow 14:00, 2 seats"
     with pytest.raises(AssertionError, match=r"(?s)Seat in a car.*2 seats.*Publish this ride\?"):
-        at_terminal(lotte, line, "n")  # raises because the exit code is not 0
+        run_in_terminal(lotte, line, "n")  # raises because the exit code is not 0
     assert public(lotte, capsys) == []
-    at_terminal(lotte, line, "y")
+    run_in_terminal(lotte, line, "y")
     assert [lot["remaining"] for lot in public(lotte, capsys)] == [2]
 
 
@@ -169,7 +169,7 @@ def test_the_commute_command_treats_a_file_name_as_a_gps_track_and_not_as_a_rout
     fixes = (f"52.37,{4.88 + step / 100},2026-11-23T08:0{step}:00Z" for step in range(9))
     track.write_text("\n".join(("lat,lon,time", *fixes)))
     monkeypatch.chdir(tmp_path)
-    assert lotte.says(capsys, "commute", track.name)["commutes"] == []
+    assert lotte.run_json(capsys, "commute", track.name)["commutes"] == []
     assert routes(lotte, capsys) == []
 
 
@@ -189,7 +189,7 @@ def test_asking_for_an_item_on_my_way_saves_a_search_and_publishes_nothing(
     shown = printed(lotte, capsys, line)
     assert "matched along all your routes" in shown
     assert "passby route add" in shown
-    (search,) = lotte.says(capsys, "wish", "list")["wishes"]
+    (search,) = lotte.run_json(capsys, "wish", "list")["wishes"]
     assert search["lot"]["name"] == "flour"
     assert public(lotte, capsys) == []
 
@@ -197,7 +197,7 @@ def test_asking_for_an_item_on_my_way_saves_a_search_and_publishes_nothing(
 def test_a_request_title_keeps_the_product_grade_but_omits_the_phrase_on_my_way_home(
     lotte: Neighbour, capsys: Capture
 ) -> None:
-    told(lotte, capsys, "I need DOT 5.1 brake fluid on my way home")
+    cli_output(lotte, capsys, "I need DOT 5.1 brake fluid on my way home")
     (lot,) = public(lotte, capsys)
     assert (lot["name"], lot["remaining"]) == ("DOT 5.1 brake fluid", 1)
 
@@ -205,24 +205,24 @@ def test_a_request_title_keeps_the_product_grade_but_omits_the_phrase_on_my_way_
 def test_route_add_accepts_two_place_names_without_from_and_to(
     lotte: Neighbour, capsys: Capture
 ) -> None:
-    assert "Destination" in refused(lotte, capsys, "route add Den Haag --at 8")[0]
-    told(lotte, capsys, "route add Den Haag Utrecht --at 8")
+    assert "Destination" in cli_error_lines(lotte, capsys, "route add Den Haag --at 8")[0]
+    cli_output(lotte, capsys, "route add Den Haag Utrecht --at 8")
     (route,) = routes(lotte, capsys)
     assert [round(place["longitude"], 1) for place in route["places"]] == [4.3, 5.1]
 
 
 def test_edit_changes_only_the_given_options(lotte: Neighbour, capsys: Capture) -> None:
-    told(lotte, capsys, "route add --to Utrecht --via Breukelen --at 7:30 --duration 60")
+    cli_output(lotte, capsys, "route add --to Utrecht --via Breukelen --at 7:30 --duration 60")
     (saved,) = routes(lotte, capsys)
-    told(lotte, capsys, "route edit Utrecht --days tue,fri --back 5:30 --detour 0")
+    cli_output(lotte, capsys, "route edit Utrecht --days tue,fri --back 5:30 --detour 0")
     changes = {"weekdays": [1, 4], "return_minute": 17 * 60 + 30, "limit_s": 0}
     assert routes(lotte, capsys) == [saved | changes]
-    told(lotte, capsys, "route edit Utrecht --to Haarlem --no-via --no-back")
+    cli_output(lotte, capsys, "route edit Utrecht --to Haarlem --no-via --no-back")
     (edited,) = routes(lotte, capsys)
     assert (edited["id"], len(edited["places"]), edited["return_minute"]) == (saved["id"], 2, None)
     assert "Haarlem" in edited["name"]
     assert edited["duration_s"] < saved["duration_s"]
-    assert "Nothing to change." in refused(lotte, capsys, "route edit Haarlem")[0]
+    assert "Nothing to change." in cli_error_lines(lotte, capsys, "route edit Haarlem")[0]
 
 
 def test_a_commute_mentioned_in_the_text_of_a_listing_is_not_published(
@@ -235,7 +235,7 @@ def test_a_commute_mentioned_in_the_text_of_a_listing_is_not_published(
         assert "passby route add" in shown
     assert run(["sell", f"sofa, 20 euro, {route}", "--home", str(lotte.path)]) != 0
     assert "looks like your route" in capsys.readouterr().err
-    (search,) = lotte.says(capsys, "wish", "list")["wishes"]
+    (search,) = lotte.run_json(capsys, "wish", "list")["wishes"]
     (request,) = public(lotte, capsys)
     assert search["lot"]["name"] == request["name"] == "engine oil"
     assert not request["text"]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from unittest.mock import patch
 
 import trio
-from tests.node.features.routes.travellers import OFF_ROUTE, START, price, story
+from tests.node.features.routes.travellers import OFF_ROUTE, START, price, simulated_test
 
 from passby.geo import route_corridor
 from passby.node.features.routes import matching
@@ -15,7 +15,7 @@ NEAR_MISS = {"lat": 52.2629, "lon": 5.1019}
 """Just beyond the detour limit, so that only the full computation can reject it."""
 
 
-@story
+@simulated_test
 async def test_unsuitable_offers_do_not_trigger_a_detour_computation_for_every_trip(driver, seller):
     for minute in range(4):
         await driver.add_route(depart_minute=450 + minute)
@@ -30,7 +30,7 @@ async def test_unsuitable_offers_do_not_trigger_a_detour_computation_for_every_t
     assert detours.call_count <= 6  # 2 cells x 2 directions, plus a margin check for the far cell
 
 
-@story
+@simulated_test
 async def test_many_offers_off_the_route_do_not_crowd_out_an_offer_on_the_route(driver, seller):
     await seller.publish_many(8, lat=START[0] + 0.04, lon=START[1] - 0.04)
     await seller.publish_many(8, **OFF_ROUTE)
@@ -44,7 +44,7 @@ async def test_many_offers_off_the_route_do_not_crowd_out_an_offer_on_the_route(
     assert await driver.notified() == [lot]
 
 
-@story
+@simulated_test
 async def test_closing_an_unmatched_listing_does_not_rerun_the_search_along_routes(driver, seller):
     await driver.add_route()
     await driver.search()

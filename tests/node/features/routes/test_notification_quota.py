@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import trio
-from tests.node.features.routes.travellers import FLUID, price, story
+from tests.node.features.routes.travellers import FLUID, price, simulated_test
 
 
-@story
+@simulated_test
 async def test_a_stranger_causes_at_most_ten_notifications_a_day_even_by_relisting(
     driver, seller, stranger
 ):
@@ -30,7 +30,7 @@ async def test_a_stranger_causes_at_most_ten_notifications_a_day_even_by_relisti
     assert len(await driver.notified()) == 12
 
 
-@story
+@simulated_test
 async def test_a_strangers_route_requests_cause_at_most_ten_notifications_a_day_for_a_seller(
     driver, seller, stranger
 ):

@@ -14,7 +14,7 @@ from tests.node.features.routes.travellers import (
     monday,
     now_ms,
     price,
-    story,
+    simulated_test,
 )
 
 from passby.node.notifications.notifier import NotificationChannel
@@ -26,7 +26,7 @@ async def ready(driver):
     await trio.sleep(10)
 
 
-@story
+@simulated_test
 async def test_a_route_match_is_notified_within_five_seconds_with_the_price_at_pickup_time(
     driver, seller
 ):
@@ -48,7 +48,7 @@ async def test_a_route_match_is_notified_within_five_seconds_with_the_price_at_p
     )
 
 
-@story
+@simulated_test
 async def test_a_listing_causes_one_notification_despite_edits_new_searches_new_routes_and_restarts(
     driver, seller
 ):
@@ -67,7 +67,7 @@ async def test_a_listing_causes_one_notification_despite_edits_new_searches_new_
 
 
 @pytest.mark.parametrize("count", [1, 400])
-@story
+@simulated_test
 async def test_a_listing_published_while_the_node_was_off_is_notified(driver, seller, count):
     await ready(driver)
     await driver.stop()
@@ -81,7 +81,7 @@ async def test_a_listing_published_while_the_node_was_off_is_notified(driver, se
 
 
 @pytest.mark.parametrize("last", ["route", "search", "request"])
-@story
+@simulated_test
 async def test_an_existing_listing_is_notified_when_it_becomes_a_match(driver, seller, last):
     lot = await seller.publish()
     await (driver.search() if last == "route" else driver.add_route())
@@ -95,7 +95,7 @@ async def test_an_existing_listing_is_notified_when_it_becomes_a_match(driver, s
     assert await driver.notified() == [lot]
 
 
-@story
+@simulated_test
 async def test_offers_that_are_off_route_unavailable_or_not_a_match_cause_no_notification(
     driver, seller
 ):
@@ -118,7 +118,7 @@ async def test_offers_that_are_off_route_unavailable_or_not_a_match_cause_no_not
     assert await driver.notified() == [control]
 
 
-@story
+@simulated_test
 async def test_an_unseen_notification_is_retracted_when_its_listing_is_closed(driver, seller):
     await ready(driver)
     lot, other = await seller.publish(), await seller.publish()
@@ -128,7 +128,7 @@ async def test_an_unseen_notification_is_retracted_when_its_listing_is_closed(dr
     assert await driver.notified() == [other]
 
 
-@story
+@simulated_test
 async def test_a_notification_suggests_the_first_trip_with_enough_notice_and_a_suitable_price(
     driver, seller
 ):
@@ -149,7 +149,7 @@ async def test_a_notification_suggests_the_first_trip_with_enough_notice_and_a_s
 
 
 @pytest.mark.parametrize("kind", ["ride", "commute"])
-@story
+@simulated_test
 async def test_one_off_rides_and_learnt_commutes_are_matched_too(driver, seller, kind):
     await driver.search()
     if kind == "ride":
@@ -164,7 +164,7 @@ async def test_one_off_rides_and_learnt_commutes_are_matched_too(driver, seller,
     assert await driver.notified() == [lot]
 
 
-@story
+@simulated_test
 async def test_a_match_near_home_gets_one_notification_not_two(driver, seller):
     await ready(driver)
     await seller.publish(lat=START[0], lon=START[1])
@@ -172,7 +172,7 @@ async def test_a_match_near_home_gets_one_notification_not_two(driver, seller):
     assert [notice["kind"] for notice in await driver.notices("route", "wish")] == ["route"]
 
 
-@story
+@simulated_test
 async def test_a_deleted_route_is_no_longer_watched(driver, seller):
     await driver.search()
     await driver.post(f"/v1/routes/{await driver.add_route()}/remove")

@@ -7,13 +7,15 @@ import re
 
 import pytest
 from tests.node.web.browsers import Browser
-from tests.node.web.conftest import both as both  # noqa: PLC0414 - a fixture
+from tests.node.web.conftest import browser_pair as browser_pair  # noqa: PLC0414 - a fixture
 
 pytestmark = pytest.mark.e2e
 
 
-def test_the_edit_form_changes_only_what_the_user_changed(both: tuple[Browser, Browser]) -> None:
-    anna = both[0]
+def test_the_edit_form_changes_only_what_the_user_changed(
+    browser_pair: tuple[Browser, Browser],
+) -> None:
+    anna = browser_pair[0]
     places = [
         {"name": name, "latitude": 52.375, "longitude": 4.87 + index / 50}
         for index, name in enumerate(("home", 'The "<b>" bar', "School", "Work"))
@@ -39,9 +41,9 @@ def test_the_edit_form_changes_only_what_the_user_changed(both: tuple[Browser, B
 
 
 def test_places_with_the_same_name_keep_their_own_coordinates(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna = both[0]
+    anna = browser_pair[0]
     places = [
         {"name": "Amsterdam", "latitude": 52.375, "longitude": longitude}
         for longitude in (4.87, 4.89, 4.91)

@@ -6,13 +6,13 @@ import re
 
 import pytest
 import trio
-from tests.node.features.routes.travellers import FLUID, START, price, story
+from tests.node.features.routes.travellers import FLUID, START, price, simulated_test
 
 REQUEST = {**FLUID, "side": "request", "price": price(2000)}
 
 
 @pytest.mark.parametrize("is_offer_first", [True, False])
-@story
+@simulated_test
 async def test_a_seller_is_notified_once_of_a_matching_request_from_a_passing_driver(
     driver, seller, is_offer_first
 ):
@@ -36,7 +36,7 @@ async def test_a_seller_is_notified_once_of_a_matching_request_from_a_passing_dr
     )
 
 
-@story
+@simulated_test
 async def test_a_seller_is_not_notified_unless_a_route_request_matches_an_offer_on_the_route(
     driver, seller
 ):
@@ -50,7 +50,7 @@ async def test_a_seller_is_not_notified_unless_a_route_request_matches_an_offer_
     assert await seller.notices() == []
 
 
-@story
+@simulated_test
 async def test_previewing_a_request_along_a_route_publishes_nothing(driver, seller):
     route = await driver.add_route()
     preview = await driver.post(f"/v1/routes/{route}/publish", lot=REQUEST, preview=True)

@@ -6,7 +6,14 @@ import pytest
 import trio
 from msgspec.structs import replace
 from tests.node.bystanders import assert_hidden
-from tests.node.features.routes.travellers import FLUID, HOUR_MS, OFF_ROUTE, monday, price, story
+from tests.node.features.routes.travellers import (
+    FLUID,
+    HOUR_MS,
+    OFF_ROUTE,
+    monday,
+    price,
+    simulated_test,
+)
 
 from passby.node._trade_visibility import PreviewError
 from passby.node.market import listing
@@ -39,7 +46,7 @@ async def trades(home):
     return (await home.get("/v1/trades"))["trades"]
 
 
-@story
+@simulated_test
 async def test_requesting_a_fixed_price_pickup_twice_proposes_only_one_trade(driver, seller):
     lot = await offered(driver, seller)
     pickup = await driver.post(f"/v1/pickups/{lot}/request")
@@ -55,7 +62,7 @@ async def test_requesting_a_fixed_price_pickup_twice_proposes_only_one_trade(dri
     assert "[" not in asked["text"]
 
 
-@story
+@simulated_test
 async def test_the_pickup_time_is_kept_when_the_seller_lowers_the_price(driver, seller):
     lot = await offered(driver, seller)
     first = (await driver.post(f"/v1/pickups/{lot}/request"))["trade"]
@@ -69,7 +76,7 @@ async def test_the_pickup_time_is_kept_when_the_seller_lowers_the_price(driver, 
 
 @pytest.mark.parametrize("restart", [False, True])
 @pytest.mark.usefixtures("older_seller")
-@story
+@simulated_test
 async def test_the_trade_is_confirmed_automatically_when_the_seller_accepts_the_drivers_bid(
     driver, seller, restart
 ):
@@ -92,7 +99,7 @@ async def test_the_trade_is_confirmed_automatically_when_the_seller_accepts_the_
 
 
 @pytest.mark.usefixtures("older_seller")
-@story
+@simulated_test
 async def test_a_sellers_counter_offer_notifies_the_driver_and_is_not_accepted_automatically(
     driver, seller
 ):
@@ -105,7 +112,7 @@ async def test_a_sellers_counter_offer_notifies_the_driver_and_is_not_accepted_a
     assert len(await driver.notices("price")) == 1
 
 
-@story
+@simulated_test
 async def test_a_driver_can_request_a_pickup_on_a_later_trip_instead_of_the_next_one(
     driver, seller
 ):
@@ -118,7 +125,7 @@ async def test_a_driver_can_request_a_pickup_on_a_later_trip_instead_of_the_next
     assert chosen["passings"] == [passings[2]]
 
 
-@story
+@simulated_test
 async def test_a_pickup_request_is_refused_if_the_offer_has_changed_or_is_off_the_route(
     driver, seller
 ):
@@ -134,7 +141,7 @@ async def test_a_pickup_request_is_refused_if_the_offer_has_changed_or_is_off_th
     assert await trades(driver) == []
 
 
-@story
+@simulated_test
 async def test_a_pickup_request_is_refused_if_less_is_available_than_the_driver_saw(driver, seller):
     lot = await offered(driver, seller, amount=300)
     with pytest.raises(LocalError, match="has changed"):
@@ -144,7 +151,7 @@ async def test_a_pickup_request_is_refused_if_less_is_available_than_the_driver_
 
 @pytest.mark.parametrize(("amount", "is_cancelled"), [(473, True), (300, False)])
 @pytest.mark.usefixtures("older_seller")
-@story
+@simulated_test
 async def test_an_accepted_bid_starts_no_trade_after_a_cancelled_or_different_direct_request(
     driver, seller, amount, is_cancelled
 ):
@@ -160,7 +167,7 @@ async def test_an_accepted_bid_starts_no_trade_after_a_cancelled_or_different_di
 
 
 @pytest.mark.usefixtures("older_seller")
-@story
+@simulated_test
 async def test_an_accepted_bid_replaces_a_more_expensive_request_for_the_same_amount(
     driver, seller
 ):
@@ -177,7 +184,7 @@ async def test_an_accepted_bid_replaces_a_more_expensive_request_for_the_same_am
 
 
 @pytest.mark.parametrize("is_late", [False, True])
-@story
+@simulated_test
 async def test_the_pickup_address_gets_its_own_notification_only_if_sent_after_acceptance(
     driver, seller, is_late
 ):
@@ -195,7 +202,7 @@ async def test_the_pickup_address_gets_its_own_notification_only_if_sent_after_a
     assert commands == [f"passby trade show {trade[:8]}"] * is_late
 
 
-@story
+@simulated_test
 async def test_a_request_for_an_offer_with_a_falling_price_uses_the_price_at_pickup_time(
     driver, seller
 ):
@@ -213,7 +220,7 @@ async def test_a_request_for_an_offer_with_a_falling_price_uses_the_price_at_pic
 
 
 @pytest.mark.parametrize(("lowest", "state"), [(236, "CONFIRMED"), (237, "PROPOSED")])
-@story
+@simulated_test
 async def test_the_sellers_minimum_price_is_compared_with_the_price_at_pickup_time(
     driver, seller, lowest, state
 ):
@@ -224,7 +231,7 @@ async def test_the_sellers_minimum_price_is_compared_with_the_price_at_pickup_ti
     assert [trade["state"] for trade in await trades(driver)] == [state]
 
 
-@story
+@simulated_test
 async def test_a_request_priced_at_a_time_after_the_pickup_deadline_is_refused(driver, seller):
     lot = await offered(driver, seller, price=FALLING)
     times = {"priced_at_ms": monday(20), "handover_until_ms": monday(14)}
@@ -232,7 +239,7 @@ async def test_a_request_priced_at_a_time_after_the_pickup_deadline_is_refused(d
         await driver.post("/v1/trades", lot=lot, **times)
 
 
-@story
+@simulated_test
 async def test_a_request_cannot_be_accepted_hours_after_the_driver_has_passed(driver, seller):
     lot = await offered(driver, seller)
     trade = (await driver.post(f"/v1/pickups/{lot}/request"))["trade"]
@@ -242,7 +249,7 @@ async def test_a_request_cannot_be_accepted_hours_after_the_driver_has_passed(dr
 
 
 @pytest.mark.parametrize("is_older", [False, True])
-@story
+@simulated_test
 async def test_the_purchase_preview_says_whether_the_purchase_will_be_public_or_private(
     driver, seller, monkeypatch, is_older
 ):
@@ -267,7 +274,7 @@ async def test_the_purchase_preview_says_whether_the_purchase_will_be_public_or_
 
 
 @pytest.mark.parametrize("way", ["fixed price", "falling price", "published request"])
-@story
+@simulated_test
 async def test_a_third_party_cannot_identify_the_buyer_of_a_pickup_along_a_route(
     driver, seller, stranger, way
 ):
@@ -297,7 +304,7 @@ async def test_a_third_party_cannot_identify_the_buyer_of_a_pickup_along_a_route
     assert_hidden(*nodes, bytes.fromhex(trade), *hidden)
 
 
-@story
+@simulated_test
 async def test_a_pickup_request_is_refused_if_the_offer_stops_allowing_private_purchases(
     driver, seller, monkeypatch
 ):

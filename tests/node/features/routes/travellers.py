@@ -107,7 +107,7 @@ def now_ms() -> int:
     return virtual_clock(monday(12))()
 
 
-def story(test: Callable[..., Awaitable[None]]) -> Callable[..., None]:
+def simulated_test(test: Callable[..., Awaitable[None]]) -> Callable[..., None]:
     """Run an async test on virtual time. It gets a driver and a seller before its own arguments.
 
     The two trust each other. A third parameter named `stranger` gets a node that nobody trusts.

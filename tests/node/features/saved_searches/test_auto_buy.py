@@ -11,7 +11,7 @@ import pytest
 import trio
 from msgspec import structs
 from tests.node.bystanders import assert_hidden
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 from tests.private_state import stored_bytes, with_database
 
@@ -60,7 +60,7 @@ to = "vouched"
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -118,7 +118,7 @@ def price(minor: int) -> dict[str, Any]:
 async def test_a_saved_search_requests_a_matching_offer_and_the_sellers_rule_accepts_it(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await with_rules(ann, tmp_path, ACCEPT, ben)
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=3), ann)
     await ann.vouch(ben)
@@ -127,7 +127,7 @@ async def test_a_saved_search_requests_a_matching_offer_and_the_sellers_rule_acc
     wisher.want(amount=2, **price(150))
     lot = await ann.list(**TEA | {"amount": 5})
     await eventually(lambda: len(wisher.taken) == 1)
-    trade = await ben.sees(wisher.taken[0].id, TradeState.CONFIRMED)
+    trade = await ben.wait_for_trade(wisher.taken[0].id, TradeState.CONFIRMED)
     assert (trade.legs[0].lot, trade.legs[0].amount, wisher.total(trade)) == (lot, 2, 200)
     # The search stays fulfilled after a restart.
     again = AutoBuyer(ben, tmp_path)
@@ -143,7 +143,7 @@ async def test_a_saved_search_never_buys_on_a_category_match_alone(
     lane: Street, tmp_path: Path
 ) -> None:
     """Names that arrive in bulk are classified later. Until then, matching uses the category."""
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await with_rules(ann, tmp_path, ACCEPT, ben)
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=9).replace("food", "tools"))
     await ann.vouch(ben)
@@ -170,7 +170,7 @@ async def test_a_saved_search_never_buys_on_a_category_match_alone(
 async def test_a_saved_search_does_not_buy_a_listing_that_no_longer_matches_after_an_edit(
     lane: Street, tmp_path: Path, value: dict[str, Any]
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await with_rules(ann, tmp_path, ACCEPT, ben)
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=3), ann)
     await ann.vouch(ben)
@@ -194,7 +194,7 @@ async def test_a_saved_search_does_not_buy_a_listing_that_no_longer_matches_afte
 async def test_a_bystander_learns_neither_buyer_nor_price_of_an_automatic_purchase(
     autojump_clock: object, lane: Street, tmp_path: Path
 ) -> None:
-    ann, ben, cleo = await lane.settle("ann", "Benedict", "cleo")
+    ann, ben, cleo = await lane.start_connected("ann", "Benedict", "cleo")
     await with_rules(ann, tmp_path, ACCEPT, ben, cleo)
     await with_rules(ben, tmp_path, TAKE.format(per_day=500_000, trades=3), ann)
     await ann.vouch(ben)
@@ -202,7 +202,7 @@ async def test_a_bystander_learns_neither_buyer_nor_price_of_an_automatic_purcha
     wisher.want(**price(200_002))
     await ann.list(**TEA | price(180_001))
     await bid_until(wisher, lambda: wisher.taken)
-    trade = await cleo.sees(wisher.taken[0].id, TradeState.CONFIRMED)
+    trade = await cleo.wait_for_trade(wisher.taken[0].id, TradeState.CONFIRMED)
     assert_hidden(cleo.participant, ben.participant, trade.id, 180_001, 200_002)
 
 
@@ -210,7 +210,7 @@ async def test_a_bystander_learns_neither_buyer_nor_price_of_an_automatic_purcha
 async def test_a_saved_search_notifies_instead_of_buying_if_the_purchase_would_be_public(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=3), ann)
     wisher = AutoBuyer(ben, tmp_path)
     wish = wisher.want(**price(150))
@@ -231,7 +231,7 @@ async def test_a_saved_search_notifies_instead_of_buying_if_the_purchase_would_b
 async def test_a_legacy_saved_search_buys_publicly_only_if_it_had_a_buying_rule_at_the_upgrade(
     lane: Street, tmp_path: Path, has_rule: bool
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     rule = TAKE.format(per_day=1000, trades=3)
     await with_rules(ben, tmp_path, rule if has_rule else "", ann)
     wisher = AutoBuyer(ben, tmp_path)
@@ -261,7 +261,7 @@ def test_a_buying_rule_matches_an_explicit_category_or_a_confidently_classified_
 async def test_a_crash_before_the_trade_is_recorded_does_not_cause_a_second_purchase(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=9), ann)
     lots = [await ann.list(**TEA) for _ in range(2)]
     await eventually(lambda: all(map(ben.has_lot, lots)))
@@ -289,7 +289,7 @@ async def test_a_crash_before_the_trade_is_recorded_does_not_cause_a_second_purc
 async def test_without_a_rule_a_saved_search_only_finds_matches(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     wisher = AutoBuyer(ben, tmp_path)
     lane.nursery.start_soon(wisher.bidding.run)
     wish = wisher.want()
@@ -304,7 +304,7 @@ async def test_without_a_rule_a_saved_search_only_finds_matches(
 async def test_a_search_for_tea_does_not_buy_eggs_in_the_same_category(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=9), ann)
     wisher = AutoBuyer(ben, tmp_path)
     wish = wisher.want(amount=9, **price(150))
@@ -319,7 +319,7 @@ async def test_a_search_for_tea_does_not_buy_eggs_in_the_same_category(
 async def test_a_saved_search_stays_within_its_rules_daily_budget(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await with_rules(ben, tmp_path, TAKE.format(per_day=250, trades=9), ann)
     wisher = AutoBuyer(ben, tmp_path)
     lane.nursery.start_soon(wisher.bidding.run)
@@ -343,7 +343,7 @@ async def bidding(
 ) -> tuple[Household, list[AutoBuyer], bytes]:
     """Start an auction with one bidder per maximum price. Return seller, bidders, listing id."""
     names = [f"bidder{number}" for number, _ in enumerate(prices)]
-    ann, *others = await lane.settle("ann", *names)
+    ann, *others = await lane.start_connected("ann", *names)
     await with_rules(ann, folder, COLLECT, *others)
     wishers = []
     for house, most in zip(others, prices, strict=True):
@@ -388,7 +388,7 @@ async def test_the_higher_bidder_wins_without_exceeding_their_maximum(
     assert poor.taken == rich.taken == []
     pass_time(lane, 41 * MINUTE_MS, ann, poor, rich)
     await eventually(lambda: len(rich.taken) == 1)
-    trade = await rich.house.sees(rich.taken[0].id, TradeState.CONFIRMED)
+    trade = await rich.house.wait_for_trade(rich.taken[0].id, TradeState.CONFIRMED)
     assert 100 < rich.total(trade) <= 400, "above the price asked, and never above its own"
     assert poor.taken == []
     assert ann.participant.trading.trade_service.trade(trade.id).state is TradeState.CONFIRMED
@@ -410,7 +410,7 @@ async def test_next_bidder_wins_if_the_winner_does_not_respond(
     await eventually(lambda: queued_bids(ann, lot).keys() == {next_.house.author})
     pass_time(lane, QUEUE_REOPENS_S * 1000, ann, next_)
     await eventually(lambda: len(next_.taken) == 1)
-    await next_.house.sees(next_.taken[0].id, TradeState.CONFIRMED)
+    await next_.house.wait_for_trade(next_.taken[0].id, TradeState.CONFIRMED)
 
 
 async def test_a_bid_that_loses_its_place_in_the_auction_queue_is_resent_even_if_unchanged(
@@ -478,7 +478,7 @@ async def test_an_auction_refuses_a_strangers_bid_however_high_it_is(
 async def test_a_bidder_cannot_win_an_auction_cheaply_by_lowering_the_winning_bid(
     lane: Street, tmp_path: Path, closes_first: bool
 ) -> None:
-    ann, eve = await lane.settle("ann", "eve")
+    ann, eve = await lane.start_connected("ann", "eve")
     await with_rules(ann, tmp_path, COLLECT, eve)
     await ann.vouch(eve)
     lot = await ann.list(**TEA)
@@ -536,7 +536,7 @@ def test_buying_and_auction_rules_with_missing_or_invalid_fields_are_refused(tex
 
 @pytest.mark.slow
 async def test_a_saved_search_skips_recalled_items(lane: Street, tmp_path: Path) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=3), ann)
     ProvenanceChecker(ben.participant, ben.things, ben.makers.concerned.recalls)
     mint = await ann.makers.minting.mint(Product(name="Tea", batch="7"), ["1"])
@@ -557,7 +557,7 @@ async def test_a_saved_search_skips_recalled_items(lane: Street, tmp_path: Path)
 async def test_a_saved_search_without_a_price_limit_buys_only_in_the_currency_of_its_buying_rule(
     lane: Street, tmp_path: Path
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=3).replace("EUR", "GBP"), ann)
     lots = {
         code: await ann.list(**TEA | {"price": {"minor": 100, "per_amount": 1, "currency": code}})

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, street
 
 from passby.geo.match import Match
@@ -33,8 +33,8 @@ def saved_searches_of(household: Household, path: Path | None = None) -> Wishes:
 async def test_a_saved_search_reports_a_new_matching_listing_and_publishes_nothing(
     tmp_path: Path,
 ) -> None:
-    async with street(MemoryMaker()) as lane:
-        ann, ben = await lane.settle("ann", "ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        ann, ben = await lane.start_connected("ann", "ben")
         wishes = saved_searches_of(ben, tmp_path / "wishes.json")
         told: list[tuple[Wish, Match]] = []
         wishes.on_fulfilled(lambda wish, match: told.append((wish, match)))
@@ -57,8 +57,8 @@ async def test_a_saved_search_reports_a_new_matching_listing_and_publishes_nothi
 
 
 async def test_own_listings_do_not_match_and_an_expired_search_is_removed() -> None:
-    async with street(MemoryMaker()) as lane:
-        (ben,) = await lane.settle("ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        (ben,) = await lane.start_connected("ben")
         wishes = saved_searches_of(ben)
         lasting = wishes.save(read_listed(WISH))
         brief = wishes.save(read_listed(WISH | {"until_ms": machine_clock() + 60_000}))
@@ -70,8 +70,8 @@ async def test_own_listings_do_not_match_and_an_expired_search_is_removed() -> N
 
 
 async def test_an_invalid_saved_search_is_refused() -> None:
-    async with street(MemoryMaker()) as lane:
-        (ben,) = await lane.settle("ben")
+    async with street(MemoryNetworkFactory()) as lane:
+        (ben,) = await lane.start_connected("ben")
         wishes = saved_searches_of(ben)
         for wrong in ({"side": "offer"}, {"amount": 0}, {"category": "///"}):
             with pytest.raises(UsageError):

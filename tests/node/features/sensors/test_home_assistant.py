@@ -13,7 +13,7 @@ import pytest
 import trio
 from tests.node.features.items.test_history_exchange import FLUID
 from tests.node.features.sensors.brokers import Mosquitto, mosquitto
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Street, street
 
 from passby.node.features.items.standards.item_draft import ThingDraft
@@ -56,7 +56,7 @@ _ACCEPTED = {
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
@@ -106,7 +106,7 @@ class Assistant:
 async def test_items_appear_in_home_assistant_until_publishing_is_turned_off(
     lane: Street, tmp_path: Path
 ) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     things, sensors = ann.things, Sensors(None, ann.clock)
     bottle, oil = await things.add(
         [
@@ -152,7 +152,7 @@ async def test_items_appear_in_home_assistant_until_publishing_is_turned_off(
 async def test_items_deleted_while_the_node_was_off_are_removed_from_home_assistant_at_startup(
     lane: Street, tmp_path: Path
 ) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     things, sensors = ann.things, Sensors(None, ann.clock)
     await things.add([ThingDraft(product=FLUID, amount=946)])
     shown = HomeAssistantPublisher("ann", "Ann", "1", things, sensors)
@@ -184,7 +184,7 @@ def test_ids_in_a_forged_announcement_are_validated_and_limited() -> None:
 async def test_a_dead_sensor_is_shown_as_unknown_in_home_assistant(
     lane: Street, tmp_path: Path
 ) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     now_ms = ann.clock()
     sensors = Sensors(None, lambda: now_ms)
     (peas,) = await ann.things.add([ThingDraft(product=Product(name="Peas"), amount=1)])

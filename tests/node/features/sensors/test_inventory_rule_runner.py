@@ -7,9 +7,14 @@ from collections.abc import AsyncIterator, Sequence
 import msgspec
 import pytest
 import trio
-from tests.node.features.items.test_history_exchange import FLUID, got, handed, offered
+from tests.node.features.items.test_history_exchange import (
+    FLUID,
+    offer_item,
+    trade_until_handover,
+    wait_for_item,
+)
 from tests.node.features.items.test_private_purchases import sell_new
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.geo.book_lots import Side
@@ -31,17 +36,17 @@ LOW = InventoryRule(thing="brake fluid", below="200 ml", then="ask", price="5 EU
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
-def watching(home: Household, *rules: InventoryRule) -> tuple[RuleDrafts, Sensors]:
+def rule_runner(home: Household, *rules: InventoryRule) -> tuple[RuleDrafts, Sensors]:
     node = home.participant
     sensors = Sensors(None, home.clock)
     return RuleDrafts(None, node, home.things, sensors, lambda: rules, "EUR"), sensors
 
 
-class Later:
+class ParticipantWithClock:
     """A participant wrapper that gives the rules a different clock."""
 
     def __init__(self, node: Participant, clock: Clock) -> None:
@@ -61,9 +66,9 @@ def level_reading(percent: float, at_ms: int) -> SensorReading:
 
 
 async def test_low_stock_is_requested_from_neighbours_and_replenished(lane: Street) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
-    drafts, sensors = watching(ann, LOW)
+    drafts, sensors = rule_runner(ann, LOW)
     await sensors.listen("shelf", SensorSettings(title="Shelf", quantity="level", thing=bottle.id))
     await sensors.take([level_reading(18, ann.clock())])
     await drafts.check()
@@ -75,9 +80,9 @@ async def test_low_stock_is_requested_from_neighbours_and_replenished(lane: Stre
     request = bytes.fromhex(agreed.entry)
     await eventually(lambda: request in ben.participant.market.requests)
     (more,) = await ben.things.add([ThingDraft(product=FLUID, amount=900)])
-    await handed(ben, ann, await offered(ben, more), 776)
+    await trade_until_handover(ben, ann, await offer_item(ben, more), 776)
     await eventually(lambda: len([one for one in ann.things.every() if one.is_here]) == 2)
-    came = await got(ann)
+    came = await wait_for_item(ann)
     whole = await ann.things.merge(bottle, came)
     assert whole.life.amount == 946 + 776
     await sensors.take([level_reading(100, ann.clock() + 1)])
@@ -89,10 +94,10 @@ async def test_low_stock_is_requested_from_neighbours_and_replenished(lane: Stre
 async def test_an_implausible_reading_fires_no_rule_and_the_reason_is_shown(
     lane: Street, lie: str
 ) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
     rule = InventoryRule(reaches="15000 km") if lie == "jump" else LOW
-    drafts, sensors = watching(ann, rule)
+    drafts, sensors = rule_runner(ann, rule)
     quantity = "distance" if lie == "jump" else "level"
     await sensors.listen("shelf", SensorSettings(title="S", quantity=quantity, thing=bottle.id))
     now_ms = ann.clock()
@@ -111,11 +116,11 @@ async def test_an_implausible_reading_fires_no_rule_and_the_reason_is_shown(
 
 
 async def test_an_automatic_rule_stays_within_its_limits_and_can_be_undone(lane: Street) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     alone = InventoryRule(
         below="50 %", then="ask", price="5 EUR", alone=True, per_month="8 EUR", times=5
     )
-    drafts, _ = watching(ann, alone)
+    drafts, _ = rule_runner(ann, alone)
     for name in ("Brake fluid", "Engine oil"):
         product = msgspec.structs.replace(FLUID, name=name)
         (bottle,) = await ann.things.add([ThingDraft(product=product, amount=1000)])
@@ -133,10 +138,10 @@ async def test_an_automatic_rule_stays_within_its_limits_and_can_be_undone(lane:
 async def test_an_unanswered_restock_request_leads_to_one_reminder_with_the_makers_link(
     lane: Street, answered: bool
 ) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     node, sensors = ann.participant, Sensors(None, ann.clock)
     ahead_ms = 0
-    home = Later(node, lambda: ann.clock() + ahead_ms)
+    home = ParticipantWithClock(node, lambda: ann.clock() + ahead_ms)
     rules = [READY["least"]]
     drafts = RuleDrafts(
         None, home, ann.things, sensors, lambda: rules, "EUR", lambda _request: answered
@@ -163,9 +168,9 @@ async def test_an_unanswered_restock_request_leads_to_one_reminder_with_the_make
 
 
 async def test_a_used_up_item_is_requested_only_if_the_inventory_has_no_spare(lane: Street) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     things = ann.things
-    drafts, _ = watching(ann, READY["low"])
+    drafts, _ = rule_runner(ann, READY["low"])
     one, other = await things.add([ThingDraft(product=FLUID, amount=946)] * 2)
     await things.happened(one, ItemEventKind.USED, amount=946)
     await drafts.check()
@@ -176,8 +181,8 @@ async def test_a_used_up_item_is_requested_only_if_the_inventory_has_no_spare(la
 
 
 async def test_removing_a_rule_dismisses_the_pending_listings_that_it_drafted(lane: Street) -> None:
-    (ann,) = await lane.settle("ann")
-    drafts, _ = watching(ann, LOW)
+    (ann,) = await lane.start_connected("ann")
+    drafts, _ = rule_runner(ann, LOW)
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
     await ann.things.happened(bottle, ItemEventKind.USED, amount=900)
     await drafts.check()
@@ -200,10 +205,10 @@ def test_preset_rules_are_valid_and_rules_without_a_condition_or_spending_limit_
 
 
 async def test_a_double_approval_or_a_crash_publishes_only_one_request(lane: Street) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=1000)])
     await ann.things.happened(bottle, ItemEventKind.USED, amount=900)
-    drafts, _ = watching(ann, LOW)
+    drafts, _ = rule_runner(ann, LOW)
     await drafts.check()
     (draft,) = drafts.every()
     refused: list[str] = []
@@ -226,7 +231,7 @@ async def test_a_double_approval_or_a_crash_publishes_only_one_request(lane: Str
 
 
 async def test_editing_a_rule_does_not_reset_its_budget(lane: Street) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=1000)])
     await ann.things.happened(bottle, ItemEventKind.USED, amount=900)
     rule = InventoryRule(
@@ -245,8 +250,8 @@ async def test_editing_a_rule_does_not_reset_its_budget(lane: Street) -> None:
 async def test_records_of_automatic_spending_are_not_evicted_by_newer_rule_drafts(
     lane: Street,
 ) -> None:
-    (ann,) = await lane.settle("ann")
-    drafts, _ = watching(ann)
+    (ann,) = await lane.start_connected("ann")
+    drafts, _ = rule_runner(ann)
     spent = RuleDraft(
         id="spent", key="k", thing="", name="", then="ask", reason="", lot=None,
         made_ms=ann.clock(), state="done", alone=True,
@@ -273,21 +278,21 @@ async def test_records_of_automatic_spending_are_not_evicted_by_newer_rule_draft
 async def test_a_rule_applies_only_to_items_whose_name_matches(
     lane: Street, wanted: str, name: str, is_meant: bool
 ) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     product = msgspec.structs.replace(FLUID, name=name)
     (thing,) = await ann.things.add([ThingDraft(product=product, amount=1)])
-    drafts, _ = watching(ann)
+    drafts, _ = rule_runner(ann)
     assert drafts.is_about(InventoryRule(thing=wanted, below="20 %"), thing) is is_meant
 
 
 async def test_a_rule_for_all_items_opens_at_most_twenty_drafts_at_a_time(lane: Street) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     made = [
         ThingDraft(product=msgspec.structs.replace(FLUID, name=f"Jar {number}"), amount=1)
         for number in range(30)
     ]
     await ann.things.add(made)
-    drafts, _ = watching(ann, InventoryRule(unused_days=0, then="remind"))
+    drafts, _ = rule_runner(ann, InventoryRule(unused_days=0, then="remind"))
     await drafts.check()
     assert len(list(drafts.every())) == 20
     drafts.refuse(next(drafts.every()).id)
@@ -299,13 +304,13 @@ async def test_a_rule_for_all_items_opens_at_most_twenty_drafts_at_a_time(lane: 
 async def test_a_sensor_reading_rechecks_rules_only_for_items_of_the_same_product(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     other = msgspec.structs.replace(FLUID, name="Engine oil")
     bottle, _, _ = await ann.things.add(
         [ThingDraft(product=product, amount=100) for product in (FLUID, FLUID, other)]
     )
     judged: list[str] = []
-    drafts, sensors = watching(ann, LOW)
+    drafts, sensors = rule_runner(ann, LOW)
     await sensors.listen("shelf", SensorSettings(title="S", quantity="level", thing=bottle.id))
     monkeypatch.setattr(
         drafts, "is_about", lambda _rule, thing: judged.append(thing.life.product.name)
@@ -325,10 +330,10 @@ def test_a_rule_with_an_invalid_distance_is_refused() -> None:
 
 
 async def test_an_offer_drafted_by_a_rule_is_updated_as_the_item_is_used_up(lane: Street) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     things = ann.things
     (bottle,) = await things.add([ThingDraft(product=FLUID, amount=900)])
-    drafts, _ = watching(ann, InventoryRule(unused_days=0, then="give"))
+    drafts, _ = rule_runner(ann, InventoryRule(unused_days=0, then="give"))
     await drafts.check()
     bottle = await things.happened(bottle, ItemEventKind.USED, amount=500)
     (draft,) = drafts.proposed()
@@ -342,10 +347,13 @@ async def test_an_offer_drafted_by_a_rule_is_updated_as_the_item_is_used_up(lane
 async def test_the_explanation_of_a_restock_suggestion_reflects_the_latest_sensor_reading(
     lane: Street,
 ) -> None:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=1000)])
     now_ms = ann.clock()
-    sensors, node = Sensors(None, lambda: now_ms), Later(ann.participant, lambda: now_ms)
+    sensors, node = (
+        Sensors(None, lambda: now_ms),
+        ParticipantWithClock(ann.participant, lambda: now_ms),
+    )
     drafts = RuleDrafts(None, node, ann.things, sensors, lambda: [LOW], "EUR")
     await sensors.listen("shelf", SensorSettings(title="Shelf", quantity="level", thing=bottle.id))
 
@@ -373,9 +381,9 @@ async def test_the_explanation_of_a_restock_suggestion_reflects_the_latest_senso
 async def test_an_inventory_rule_lists_a_privately_bought_item_without_publishing_its_history(
     lane: Street, alone
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     _, item = await sell_new(ann, ben)
-    drafts, _ = watching(ben, InventoryRule(unused_days=0, then="give", alone=alone))
+    drafts, _ = rule_runner(ben, InventoryRule(unused_days=0, then="give", alone=alone))
     await drafts.check()
     (draft,) = drafts.every()
     if not alone:

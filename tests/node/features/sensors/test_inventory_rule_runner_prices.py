@@ -5,7 +5,11 @@ from __future__ import annotations
 import msgspec
 import pytest
 from tests.node.features.items.test_history_exchange import FLUID
-from tests.node.features.sensors.test_inventory_rule_runner import Later, lane, watching
+from tests.node.features.sensors.test_inventory_rule_runner import (
+    ParticipantWithClock,
+    lane,
+    rule_runner,
+)
 from tests.node.street import Household, Street
 
 from passby.node.features.items.standards.item_draft import ThingDraft, ThingNotes
@@ -21,7 +25,7 @@ DAY_MS = 86_400_000
 
 
 async def with_bottle(lane: Street) -> Household:
-    (ann,) = await lane.settle("ann")
+    (ann,) = await lane.start_connected("ann")
     product = msgspec.structs.replace(FLUID, best_before_ms=ann.clock() + 35 * DAY_MS)
     notes = ThingNotes(paid_minor=1200, currency="EUR")
     await ann.things.add([ThingDraft(product=product, amount=946, notes=notes)])
@@ -34,7 +38,7 @@ async def test_an_automatic_rule_publishes_without_approval_only_if_the_rule_sta
 ) -> None:
     ann = await with_bottle(lane)
     rule = InventoryRule(best_before_days=35, then="offer", price=price, alone=True)
-    drafts, _ = watching(ann, rule)
+    drafts, _ = rule_runner(ann, rule)
     await drafts.check()
     assert [draft.state for draft in drafts.every()] == [state]
 
@@ -43,7 +47,7 @@ async def test_an_automatic_rule_publishes_without_approval_only_if_the_rule_sta
 async def test_approval_is_refused_if_the_price_has_changed(lane: Street, shown: str) -> None:
     ann = await with_bottle(lane)
     days = 0
-    node = Later(ann.participant, lambda: ann.clock() + days * DAY_MS)
+    node = ParticipantWithClock(ann.participant, lambda: ann.clock() + days * DAY_MS)
     sensors = Sensors(None, ann.clock)
     drafts = RuleDrafts(None, node, ann.things, sensors, lambda: [READY["spoils"]], "EUR")
     await drafts.check()

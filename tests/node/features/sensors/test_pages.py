@@ -8,8 +8,8 @@ import time
 from pathlib import Path
 
 import pytest
-from tests.node.features.items.test_pages import added
-from tests.node.web.browsers import Browser, words
+from tests.node.features.items.test_pages import add_item
+from tests.node.web.browsers import Browser, page_text
 
 from passby.node.lab.demo.local_cluster import wait_for
 
@@ -26,10 +26,10 @@ def append_readings(file: Path, *readings: tuple[str, str, float, float]) -> Non
 
 
 def test_low_stock_suggests_a_wanted_listing_that_is_published_when_the_user_approves(
-    both: tuple[Browser, Browser], tmp_path: Path
+    browser_pair: tuple[Browser, Browser], tmp_path: Path
 ) -> None:
-    anna, bo = both
-    oil = added(anna, "1 litre of chain oil")
+    anna, bo = browser_pair
+    oil = add_item(anna, "1 litre of chain oil")
     file = tmp_path / "shelf.json"
     append_readings(file, ("oil-shelf", "%", 0.9, 50), ("oil-shelf", "%", 0.8, 2))
     assert anna.post("/sensors/sources", address=f"file:{file}").status == 303
@@ -42,10 +42,10 @@ def test_low_stock_suggests_a_wanted_listing_that_is_published_when_the_user_app
     (thing,) = re.findall(r'<option value="(\w+)" selected>', page)
     assert oil.endswith(thing)
     heard = anna.post("/sensors", sensor="shelf.json#oil-shelf", thing=thing, quantity="level")
-    assert heard.goes_to == f"{oil}#measured"
+    assert heard.location == f"{oil}#measured"
     switch = '/rules/ready/low">'
     assert 'aria-checked="true"' not in anna.get("/rules").page
-    assert anna.post("/rules/ready/low", on="yes").goes_to == "/rules#low"
+    assert anna.post("/rules/ready/low", on="yes").location == "/rules#low"
     assert 'aria-checked="true"' in anna.get("/rules").page.partition(switch)[2][:200]
     # A single low reading does not trigger a request.
     append_readings(file, *(("oil-shelf", "%", 0.18, hours) for hours in (0.02, 0.01, 0)))
@@ -59,18 +59,18 @@ def test_low_stock_suggests_a_wanted_listing_that_is_published_when_the_user_app
     (yes,) = set(re.findall(r'action="(/rules/proposals/\w+/agree)"', anna.get("/").page))
     for _ in range(2):
         done = anna.post(yes, once="1")
-        assert done.goes_to.endswith("?done=asked")
-    assert "Your wanted listing is live." in anna.read(done.goes_to)
-    request = done.goes_to.partition("?")[0]
+        assert done.location.endswith("?done=asked")
+    assert "Your wanted listing is live." in anna.read(done.location)
+    request = done.location.partition("?")[0]
     wait_for("the request", lambda: bo.get(request).status == 200)  # HTTP OK
     assert "post a wanted listing" not in anna.read("/")
 
 
 def test_the_item_page_explains_an_ignored_reading_and_keeps_the_last_valid_value(
-    both: tuple[Browser, Browser], tmp_path: Path
+    browser_pair: tuple[Browser, Browser], tmp_path: Path
 ) -> None:
-    anna, _ = both
-    tank = added(anna, "100 litres of rain water")
+    anna, _ = browser_pair
+    tank = add_item(anna, "100 litres of rain water")
     file = tmp_path / "tank.json"
     append_readings(file, ("rain", "%", 0.7, 1))
     anna.post("/sensors/sources", address=f"file:{file}")
@@ -89,17 +89,17 @@ def test_the_item_page_explains_an_ignored_reading_and_keeps_the_last_valid_valu
         one["id"] for one in anna.home.get("/v1/sensors")["sensors"] if one["thing"] == thing
     ]
     assert "Lowest and highest readings" in anna.get("/sensors", see=number).page
-    assert anna.post(f"/sensors/{number}/forget").goes_to == "/sensors?done=forgotten"
+    assert anna.post(f"/sensors/{number}/forget").location == "/sensors?done=forgotten"
     assert "60 l" not in anna.read(tank)
 
 
 def test_a_wanted_listing_that_a_rule_posts_automatically_is_notified_and_can_be_undone(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, _ = both
-    flour = added(anna, "1 kg of flour")
+    anna, _ = browser_pair
+    flour = add_item(anna, "1 kg of flour")
     said = "when the flour is under 200 g, ask for more, without asking"
-    assert anna.post("/rules", words=said).goes_to == "/rules?done=added#own"
+    assert anna.post("/rules", words=said).location == "/rules?done=added#own"
     anna.post(f"{flour}/left", left="0")
     home = wait_for(
         "the deed", lambda: _page_if_contains(anna, "/", "Flour: wanted listing posted")
@@ -108,17 +108,19 @@ def test_a_wanted_listing_that_a_rule_posts_automatically_is_notified_and_can_be
     (notice,) = [one for one in anna.home.get("/v1/news")["notices"] if "Flour" in one["text"]]
     assert (notice["kind"], "passby item rule undo" in notice["text"]) == ("rule", True)
     (undo,) = set(re.findall(r'action="(/rules/proposals/\w+/undo)"', anna.get("/").page))
-    assert anna.post(undo).goes_to == "/"
+    assert anna.post(undo).location == "/"
     assert "Flour" not in str(anna.home.get("/v1/book", own=1, side="request")["lots"])
     assert "Undo" not in anna.read("/")
 
 
-def test_a_minimum_stock_can_be_set_and_triggers_a_prompt(both: tuple[Browser, Browser]) -> None:
-    anna, _ = both
-    glue = added(anna, "500 ml of glue")
+def test_a_minimum_stock_can_be_set_and_triggers_a_prompt(
+    browser_pair: tuple[Browser, Browser],
+) -> None:
+    anna, _ = browser_pair
+    glue = add_item(anna, "500 ml of glue")
     for wrong in ("some", "3 jars"):
         assert anna.post(f"{glue}/least", least=wrong).status == 422  # Unprocessable Content
-    assert anna.post(f"{glue}/least", least="250 ml").goes_to == f"{glue}?done=noted"
+    assert anna.post(f"{glue}/least", least="250 ml").location == f"{glue}?done=noted"
     assert "at least 250 ml" in anna.read(glue)
     anna.post(f"{glue}/left", left="125")
     page = wait_for(
@@ -128,19 +130,19 @@ def test_a_minimum_stock_can_be_set_and_triggers_a_prompt(both: tuple[Browser, B
 
 
 def test_an_unparseable_rule_is_refused_and_its_text_is_kept_in_the_form(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, _ = both
+    anna, _ = browser_pair
     odd = "<b>be nice</b>"
     answer = anna.post("/rules", words=odd)
-    assert (answer.status, odd in answer.page, odd in words(answer)) == (422, False, True)
+    assert (answer.status, odd in answer.page, odd in page_text(answer)) == (422, False, True)
     anna.post("/rules", words="when a <i>thing</i> is under 3 pieces, remind me")
     assert "<i>thing" not in anna.get("/rules").page
     (gone,) = re.findall(
         r'action="(/rules/\w+/remove)"><button class="button" aria-label="[^"]*thing',
         anna.get("/rules").page,
     )
-    assert anna.post(gone).goes_to == "/rules?done=removed#own"
+    assert anna.post(gone).location == "/rules?done=removed#own"
     assert "under 3 pieces" not in anna.read("/rules")
     for path in ("/rules", "/sensors"):
         assert Browser(anna.home, "door").get(path).status == 403  # Forbidden

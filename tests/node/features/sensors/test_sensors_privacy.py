@@ -11,11 +11,11 @@ from datetime import UTC
 
 import msgspec
 import pytest
-from tests.node.every_byte import every_byte_sent
-from tests.node.features.items.test_history_exchange import FLUID, handed, offered
-from tests.node.features.sensors.test_inventory_rule_runner import watching
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.features.items.test_history_exchange import FLUID, offer_item, trade_until_handover
+from tests.node.features.sensors.test_inventory_rule_runner import rule_runner
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import HOME, Street, street
+from tests.node.traffic_capture import capture_traffic
 
 from passby.geo.cells import cell_at
 from passby.node.features.items.standards.item_draft import ThingDraft
@@ -34,7 +34,7 @@ LEVEL, GRAMS = 18.371, 1234.567
 WORDS = "The bell is broken, please knock."
 
 
-def written(value: float) -> Iterator[bytes]:
+def number_encodings(value: float) -> Iterator[bytes]:
     """Yield the encodings of a number: text, floating point, and integers in smaller units."""
     yield str(value).encode()
     yield struct.pack(">d", value)
@@ -47,7 +47,7 @@ def written(value: float) -> Iterator[bytes]:
             yield whole.to_bytes(8, "little").rstrip(b"\0")
 
 
-def cells(latitude: float, longitude: float) -> Iterator[bytes]:
+def cell_encodings(latitude: float, longitude: float) -> Iterator[bytes]:
     """Yield the encodings of a point's cells that are more precise than a town."""
     for resolution in range(6, 16):
         cell = cell_at(latitude, longitude, resolution)
@@ -57,27 +57,27 @@ def cells(latitude: float, longitude: float) -> Iterator[bytes]:
 
 @pytest.fixture
 def sent(monkeypatch: pytest.MonkeyPatch) -> bytearray:
-    return every_byte_sent(monkeypatch)
+    return capture_traffic(monkeypatch)
 
 
 @pytest.fixture
 async def lane(sent: bytearray) -> AsyncIterator[Street]:
     assert not sent
-    async with street(MemoryMaker()) as here:
+    async with street(MemoryNetworkFactory()) as here:
         yield here
 
 
 async def test_no_gps_position_or_sensor_reading_is_sent_to_peers(
     lane: Street, sent: bytearray
 ) -> None:
-    ann, ben = await lane.settle("ann", "ben")
+    ann, ben = await lane.start_connected("ann", "ben")
     node, now_ms = ann.participant, ann.clock()
     other = msgspec.structs.replace(FLUID, name="Engine oil")
     bottle, jar = await ann.things.add(
         [ThingDraft(product=one, amount=946) for one in (FLUID, other)]
     )
     rule = InventoryRule(below="20 %", then="ask", price="5 EUR", alone=True, per_month="50 EUR")
-    drafts, sensors = watching(ann, rule)
+    drafts, sensors = rule_runner(ann, rule)
     device = SigningKey(bytes(32))
     for name, quantity in ((SHELF, "level"), (SCALE, "weight"), (PHONE, "position")):
         thing, key = (bottle.id, None) if name == SHELF else (jar.id, device.public)
@@ -107,8 +107,8 @@ async def test_no_gps_position_or_sensor_reading_is_sent_to_peers(
     assert asked.state == "done"
     await eventually(lambda: bytes.fromhex(asked.entry) in ben.participant.market.requests)
     (full,) = await ben.things.add([ThingDraft(product=FLUID, amount=900)])
-    lot = await offered(ben, full)
-    await handed(ben, ann, lot, 800)
+    lot = await offer_item(ben, full)
+    await trade_until_handover(ben, ann, lot, 800)
     node.messenger.say(ben.author, MessageKind.SAY, lot, MessageText(WORDS))
     await eventually(lambda: WORDS.encode() in sent)
     # Positive control: the scan finds an offer's cell, the item's name and an encrypted message.
@@ -116,7 +116,7 @@ async def test_no_gps_position_or_sensor_reading_is_sent_to_peers(
     assert b"Brake fluid" in sent
     secrets = [PHONE.encode(), SHELF.encode(), SCALE.encode(), signed[:64], asked.reason.encode()]
     for value in (LEVEL, GRAMS, *(degrees for point in track for degrees in point)):
-        secrets += written(value)
+        secrets += number_encodings(value)
     for point in track:
-        secrets += cells(*point)
+        secrets += cell_encodings(*point)
     assert not [secret for secret in secrets if secret in sent]

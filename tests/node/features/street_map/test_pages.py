@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 from tests.node.features.street_map.local_tiles import LocalTiles, local_tiles
-from tests.node.web.asking import ask
 from tests.node.web.browsers import CELL, Browser
+from tests.node.web.http_client import http_request
 
 from passby.node.clock import machine_clock
 from passby.node.features.street_map.tile_server import TileServer
@@ -58,11 +58,11 @@ def test_tiles_need_consent_and_a_session_and_are_deleted_when_consent_ends(
     assert visitor.post("/map", map_tiles="yes").status == 403
     assert (anna.get(path).status, visitor.get(path).status) == (403, 403)
 
-    assert anna.post("/map", map_tiles="yes", back="/near?q=a%20b").goes_to == "/near?q=a%20b"
+    assert anna.post("/map", map_tiles="yes", back="/near?q=a%20b").location == "/near?q=a%20b"
     for elsewhere in ("//other.example", "/\\other.example", "https://other.example"):
-        assert anna.post("/map", map_tiles="yes", back=elsewhere).goes_to == "/map"
+        assert anna.post("/map", map_tiles="yes", back=elsewhere).location == "/map"
     origin = anna.home.post("/v1/page")["link"].partition("/enter/")[0]
-    assert ask(origin, path).status == 401
+    assert http_request(origin, path).status == 401
     for wrong in ("/tiles/other/5/1/2", tile_path(tiles, "5/32/2"), tile_path(tiles, "5/1/x")):
         assert anna.get(wrong).status == 404
     assert "<street-map" in visitor.get("/near").page

@@ -6,8 +6,8 @@ from datetime import date, datetime, timedelta
 from pathlib import Path
 
 import pytest
-from tests.node.web.browsers import Browser, words
-from tests.node.web.every_state import neighbours
+from tests.node.web.browsers import Browser, page_text
+from tests.node.web.every_state import unconnected_nodes
 
 pytestmark = pytest.mark.e2e
 
@@ -15,12 +15,12 @@ pytestmark = pytest.mark.e2e
 def test_holiday_mode_covers_the_days_selected_in_the_date_pickers(tmp_path: Path) -> None:
     today = date.today()  # noqa: DTZ011 - the node has the same clock
     first, last = (str(today + timedelta(days)) for days in (3, 10))
-    with neighbours(tmp_path, "Anna") as (node,):
+    with unconnected_nodes(tmp_path, "Anna") as (node,):
         anna = Browser(node)
         assert "may guess that you’re away" in anna.read("/away")
         for bad in ("", "soon", "2020-01-01", "0001-01-01"):
             assert anna.post("/away", last=bad).status == 422
-        assert "must be after the start" in words(anna.post("/away", first=last, last=first))
+        assert "must be after the start" in page_text(anna.post("/away", first=last, last=first))
 
         assert anna.post("/away", first=first, last=last).status == 303
         days = node.get("/v1/away")

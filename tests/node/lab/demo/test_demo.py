@@ -47,7 +47,7 @@ def wait(what: str, until: object, folder: Path) -> None:
         time.sleep(0.05)
 
 
-def lives(pid: int) -> bool:
+def is_running(pid: int) -> bool:
     """Return whether a process is running."""
     try:
         state = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
@@ -76,7 +76,7 @@ def test_the_demos_nodes_and_directories_are_removed_after_sigterm_or_sigkill(
     finally:
         demo.send_signal(how)
         demo.wait()
-    wait("the nodes to go", lambda: not any(map(lives, pids)), tmp_path)
+    wait("the nodes to go", lambda: not any(map(is_running, pids)), tmp_path)
     wait("the homes to go", lambda: not list(tmp_path.iterdir()), tmp_path)
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.node.lab.demo.test_demo import lives, wait
+from tests.node.lab.demo.test_demo import is_running, wait
 from tests.node.web.browsers import CELL
 
 from passby.node.lab.demo.inventory_scenes import fill_shelf, mosquitto_program
@@ -81,9 +81,9 @@ def test_the_broker_exits_when_the_demo_is_killed(tmp_path: Path) -> None:
         assert demo.stdout is not None
         assert demo.stdout.readline() == "Mosquitto\n"
         (broker,) = map(int, (tmp_path / "pids").read_text().split())
-        assert lives(broker)
+        assert is_running(broker)
     finally:
         demo.kill()
         demo.communicate()
-    wait("the broker to go", lambda: not lives(broker), tmp_path)
+    wait("the broker to go", lambda: not is_running(broker), tmp_path)
     wait("its folder to go", lambda: not folder.exists(), tmp_path)

@@ -10,7 +10,7 @@ import pytest
 import trio
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from tests.node.networks import Ear, echo, read_all
+from tests.node.networks import RecordingValidator, echo, read_all
 
 from passby.node.lab.simulate.memory_network import MemoryNetwork, MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
@@ -38,7 +38,7 @@ async def ring(world: MemoryWorld, count: int) -> AsyncIterator[dict[PeerId, Mem
 
     async with trio.open_nursery() as nursery:
         for node in nodes.values():
-            node.on_gossip(Ear())
+            node.on_gossip(RecordingValidator())
             node.handle(ECHO, echo)
             await nursery.start(run_node, node)
         for i, node in enumerate(nodes.values()):
@@ -48,7 +48,7 @@ async def ring(world: MemoryWorld, count: int) -> AsyncIterator[dict[PeerId, Mem
 
 
 def received_gossip(node: MemoryNetwork) -> list[bytes]:
-    assert isinstance(node._judge, Ear)
+    assert isinstance(node._judge, RecordingValidator)
     return node._judge.data()
 
 

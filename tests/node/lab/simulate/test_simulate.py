@@ -163,7 +163,7 @@ async def test_the_verdict_names_lagging_nodes_and_lost_entries() -> None:
 async def test_the_verdict_names_an_honest_author_whose_chain_a_node_treats_as_forked() -> None:
     villagers, author = await street()
     other = author.fork(3)
-    other.say(201)
+    other.append_entry(201)
     await store_entries(villagers[1], other)
     verdict = check_guarantees(villagers, author)
     assert verdict.no_honest_author_frozen == ["v01 holds v00 for false"]
@@ -174,7 +174,7 @@ async def test_the_verdict_names_nodes_that_have_not_detected_a_fork() -> None:
     liar, honest = villagers
     assert check_guarantees([honest], author, liar).forks_proven == ["v01 believes v00"]
     other = author.fork(3)
-    other.say(201)
+    other.append_entry(201)
     await store_entries(honest, other)
     assert not check_guarantees([honest], author, liar).forks_proven
 

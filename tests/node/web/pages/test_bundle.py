@@ -4,7 +4,7 @@ import html
 import re
 
 import pytest
-from tests.node.web.browsers import listed, words
+from tests.node.web.browsers import page_text, publish_listing
 from tests.polling import until
 
 from passby.node.cli import run
@@ -36,38 +36,38 @@ def submit(buyer, answer):
     [(("remove",), "“Desk” is no longer available.", 5), (("edit", "--price", "9EUR"), "Desk", 14)],
 )
 def test_a_multi_item_request_is_not_sent_if_an_item_changes_before_confirmation(
-    both, command, warning, total
+    browser_pair, command, warning, total
 ):
-    anna, bo = both
-    lamp, desk = (listed(anna, name=name, price=PRICE) for name in ("Lamp", "Desk"))
+    anna, bo = browser_pair
+    lamp, desk = (publish_listing(anna, name=name, price=PRICE) for name in ("Lamp", "Desk"))
     page, before = review(key_of(anna), bo, lamp, desk), len(bo.home.get("/v1/trades")["trades"])
     assert anna.home.run_command("listing", command[0], desk, *command[1:]).returncode == 0
     path = re.findall('action="(/bundle[^"]*)"', html.unescape(page.page))[0]
     until(lambda: f"Total €{total} " in bo.read(path))
     refused = submit(bo, page)
-    assert warning in words(refused)
+    assert warning in page_text(refused)
     assert len(bo.home.get("/v1/trades")["trades"]) == before
     sent = submit(bo, refused)
-    assert f"€{total}" in bo.read(sent.goes_to)
-    assert submit(bo, refused).goes_to == sent.goes_to
+    assert f"€{total}" in bo.read(sent.location)
+    assert submit(bo, refused).location == sent.location
 
 
-def test_too_many_items_and_separate_pickup_times_are_refused(both):
-    anna, bo = both
-    lots = [listed(anna, name=f"Book {number}") for number in range(7)]
-    assert "Choose up to 6 items." in words(review(key_of(anna), bo, *lots))
+def test_too_many_items_and_separate_pickup_times_are_refused(browser_pair):
+    anna, bo = browser_pair
+    lots = [publish_listing(anna, name=f"Book {number}") for number in range(7)]
+    assert "Choose up to 6 items." in page_text(review(key_of(anna), bo, *lots))
     soon_ms = anna.home.get(f"/v1/lots/{lots[0]}")["at_ms"] + 3_600_000
     windows = [
         {"from_ms": at_ms, "until_ms": at_ms + 3_600_000} for at_ms in (soon_ms, soon_ms + 10**7)
     ]
-    lots = [listed(anna, name="Cake", window=window) for window in windows]
-    assert "different pickup times" in words(review(key_of(anna), bo, *lots))
+    lots = [publish_listing(anna, name="Cake", window=window) for window in windows]
+    assert "different pickup times" in page_text(review(key_of(anna), bo, *lots))
 
 
-def test_cli_output_for_a_bundle_shows_every_item_and_the_total_price(both, capsys):
-    anna, bo = both
-    lots = [listed(anna, name=name, price=PRICE) for name in ("Kettle", "Toaster")]
-    trade = submit(bo, review(key_of(anna), bo, *lots)).goes_to.rpartition("/")[2]
+def test_cli_output_for_a_bundle_shows_every_item_and_the_total_price(browser_pair, capsys):
+    anna, bo = browser_pair
+    lots = [publish_listing(anna, name=name, price=PRICE) for name in ("Kettle", "Toaster")]
+    trade = submit(bo, review(key_of(anna), bo, *lots)).location.rpartition("/")[2]
 
     def lines(user, *arguments):
         assert run([*arguments, "--home", str(user.home.home.path)]) == 0
@@ -90,10 +90,12 @@ def test_cli_output_for_a_bundle_shows_every_item_and_the_total_price(both, caps
     assert "10.00 EUR for “Kettle + Toaster”" in lines(anna, "trade", "remind", trade)[0]
 
 
-def test_after_a_bundles_pickup_the_buyer_sees_the_issue_link_and_one_review_covers_all_items(both):
-    anna, bo = both
-    lots = [listed(anna, name=name) for name in ("Vase", "Rug")]
-    path = submit(bo, review(key_of(anna), bo, *lots)).goes_to
+def test_after_a_bundles_pickup_the_buyer_sees_the_issue_link_and_one_review_covers_all_items(
+    browser_pair,
+):
+    anna, bo = browser_pair
+    lots = [publish_listing(anna, name=name) for name in ("Vase", "Rug")]
+    path = submit(bo, review(key_of(anna), bo, *lots)).location
     until(lambda: "Accept Bo’s request?" in anna.read(path))
     assert anna.post(f"{path}/yes").status == 303
     until(lambda: "Show Anna your pickup code" in bo.read(path))

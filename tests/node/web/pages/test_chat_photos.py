@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from PIL import ExifTags, Image
-from tests.node.web.browsers import Browser, words
+from tests.node.web.browsers import Browser, page_text
 from tests.node.web.pages.test_messages_deletion import ask, chats, is_on_disk
 
 from passby.node.cli import run
@@ -40,11 +40,11 @@ def is_stored(home, photo):
     return any(home.pictures_path.rglob(f"{photo}.*"))
 
 
-def test_a_chat_photo_is_delivered_without_exif_data_and_deleted_with_its_chat(both):
-    anna, bo = both
+def test_a_chat_photo_is_delivered_without_exif_data_and_deleted_with_its_chat(browser_pair):
+    anna, bo = browser_pair
     thread = ask(anna, bo, "Banjo", "Is this the same model?")
     path = f"/messages/{chats(bo)['Banjo']}"
-    assert bo.post_file(path, "photo", camera_photo(), text="Mine").goes_to == f"{path}#say"
+    assert bo.post_file(path, "photo", camera_photo(), text="Mine").location == f"{path}#say"
     message = stored_photo(anna.home, thread)
     jpeg = anna.home.client.content(f"/v1/chat-photos/{message['photo']}")
     image = Image.open(io.BytesIO(jpeg))
@@ -65,17 +65,17 @@ def test_a_chat_photo_is_delivered_without_exif_data_and_deleted_with_its_chat(b
     assert anna.get(source[1]).status >= 400
 
 
-def test_an_unreadable_file_is_refused_and_sends_nothing(both):
-    anna, bo = both
+def test_an_unreadable_file_is_refused_and_sends_nothing(browser_pair):
+    anna, bo = browser_pair
     thread = ask(anna, bo, "Flute", "Is it silver?")
     answer = anna.post_file(f"/messages/{thread}", "photo", b"no image", text="Here")
     assert answer.status == 422
-    assert "Is it silver?" in words(answer)
+    assert "Is it silver?" in page_text(answer)
     assert len(anna.home.get(f"/v1/threads/{thread}")["messages"]) == 1
 
 
-def test_message_send_attaches_a_photo_with_or_without_a_caption(both, tmp_path, capsys):
-    anna, bo = both
+def test_message_send_attaches_a_photo_with_or_without_a_caption(browser_pair, tmp_path, capsys):
+    anna, bo = browser_pair
     thread = ask(anna, bo, "Tuba", "Any dents?")
     Image.new("RGB", (8, 8)).save(tmp_path / "dent.png")
     options = ["--photo", str(tmp_path / "dent.png"), "--home", str(anna.home.home.path)]
@@ -87,8 +87,10 @@ def test_message_send_attaches_a_photo_with_or_without_a_caption(both, tmp_path,
     assert run(["message", "send", "nobody's name", *options]) == 2
 
 
-def test_a_photo_sent_in_a_reply_can_be_saved_and_exported_by_the_recipient(both, tmp_path, capsys):
-    anna, bo = both
+def test_a_photo_sent_in_a_reply_can_be_saved_and_exported_by_the_recipient(
+    browser_pair, tmp_path, capsys
+):
+    anna, bo = browser_pair
     thread = ask(anna, bo, "Cello", "Any cracks?")
 
     def command(user, *arguments, exit_code=0):
@@ -119,8 +121,8 @@ def test_a_photo_sent_in_a_reply_can_be_saved_and_exported_by_the_recipient(both
     assert (tables / photos["Photo: the back"]).read_bytes() == saved[-1].read_bytes()
 
 
-def test_a_chat_shows_the_request_button_only_to_the_buyer_and_only_before_a_trade(both):
-    anna, bo = both
+def test_a_chat_shows_the_request_button_only_to_the_buyer_and_only_before_a_trade(browser_pair):
+    anna, bo = browser_pair
     thread = ask(anna, bo, "Oboe", "Is it still there?")
     path, lot = f"/messages/{chats(bo)['Oboe']}", anna.home.get(f"/v1/threads/{thread}")["lot"]
     assert f'href="/thing/{lot}#ask">Request item' in bo.get(path).page
@@ -129,8 +131,8 @@ def test_a_chat_shows_the_request_button_only_to_the_buyer_and_only_before_a_tra
     assert "Request item" not in bo.read(path)
 
 
-def test_the_message_box_of_a_trade_sends_text_with_or_without_a_photo(both):
-    anna, bo = both
+def test_the_message_box_of_a_trade_sends_text_with_or_without_a_photo(browser_pair):
+    anna, bo = browser_pair
     thread = ask(anna, bo, "Harp", "Is it tuned?")
     lot = anna.home.get(f"/v1/threads/{thread}")["lot"]
     path = f"/trade/{bo.home.post('/v1/trades', {'lot': lot})['id']}"
@@ -138,6 +140,6 @@ def test_the_message_box_of_a_trade_sends_text_with_or_without_a_photo(both):
     assert anna.post_file(f"{path}/say", "photo", b"", text="Only text").status == 303
     wait_for("the text", lambda: "Only text" in bo.read(path))
     sent = anna.post_file(f"{path}/say", "photo", camera_photo(), text="Like this")
-    assert sent.goes_to == f"{path}#say"
+    assert sent.location == f"{path}#say"
     wait_for("the photo", lambda: 'alt="Photo from Anna"' in bo.get(path).page)
     assert "Like this" in bo.read(path)

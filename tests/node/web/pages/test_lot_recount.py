@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Callable
 
 import pytest
-from tests.node.web.browsers import Browser, listed, seen
+from tests.node.web.browsers import Browser, publish_listing, wait_for_listing
 
 from passby.ledger.store_types import id8
 from passby.node.lab.demo.local_cluster import wait_for
@@ -52,16 +52,16 @@ def _forge_signed_stock(ledger: sqlite3.Connection) -> None:
 
 
 def test_a_recount_verifies_the_stock_and_detects_a_tampered_ledger(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
-    path = seen(bo, listed(anna, name="Brake fluid", unit="MLT", amount=946))
-    trade = bo.post(f"{path}/ask", amount="200").goes_to
+    anna, bo = browser_pair
+    path = wait_for_listing(bo, publish_listing(anna, name="Brake fluid", unit="MLT", amount=946))
+    trade = bo.post(f"{path}/ask", amount="200").location
     anna.home.wait_for_trade(trade.rpartition("/")[2])
     anna.post(f"{trade}/yes")
     wait_for("the amount", lambda: "746 ml left" in bo.read(path))
     assert "Reserved" not in bo.read(path)
-    for browser in both:
+    for browser in browser_pair:
         counted = browser.read(path, count="again")
         assert "Listed" in counted
         assert "200 ml Available 746 ml Verified just now from 2 signatures." in counted

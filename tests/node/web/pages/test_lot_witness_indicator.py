@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 import pytest
-from tests.node.web.browsers import CELL, Browser, listed, seen
+from tests.node.web.browsers import CELL, Browser, publish_listing, wait_for_listing
 
 from passby.geo.cells import cell_at, topic_cell
 from passby.ledger.entry_drafts import Draft, compose
@@ -32,10 +32,10 @@ def _fork(holder: LocalNode, of: LocalNode) -> None:
 
 
 def test_the_indicator_shows_a_peers_confirmation_and_warns_of_a_fork(
-    both: tuple[Browser, Browser], tmp_path: Path
+    browser_pair: tuple[Browser, Browser], tmp_path: Path
 ) -> None:
-    anna, bo = both
-    path = seen(bo, listed(anna, name="Kettle"))
+    anna, bo = browser_pair
+    path = wait_for_listing(bo, publish_listing(anna, name="Kettle"))
     wait_for("nobody", lambda: 'hx-trigger="load' not in bo.get(path).page)
     assert "Records verified" not in bo.read(path)
     assert "Records verified" not in anna.read(path, **{"as": "stranger"})
@@ -51,7 +51,7 @@ def test_the_indicator_shows_a_peers_confirmation_and_warns_of_a_fork(
         cleo.stop()
     bo.home.stop()
     _fork(bo.home, anna.home)
-    listed(anna, name="Teapot")
+    publish_listing(anna, name="Teapot")
     bo.home.start()
     bo.home.wait_until_up()
     again = Browser(bo.home)

@@ -5,7 +5,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from tests.node.web.browsers import listed
+from tests.node.web.browsers import publish_listing
 
 from passby.node.cli import run
 from passby.node.lab.demo.local_cluster import wait_for
@@ -18,7 +18,7 @@ def chats(browser):
 
 
 def ask(anna, bo, item, text):
-    lot = listed(anna, name=item)
+    lot = publish_listing(anna, name=item)
     bo.home.wait_for_offer(lot)
     bo.home.post("/v1/questions", {"lot": lot, "text": text})
     return wait_for("the chat", lambda: chats(anna).get(item))
@@ -34,8 +34,8 @@ def is_on_disk(browser, text):
     return False
 
 
-def test_a_deleted_chat_leaves_no_text_on_disk(both):
-    anna, bo = both
+def test_a_deleted_chat_leaves_no_text_on_disk(browser_pair):
+    anna, bo = browser_pair
     secret = "The key is under the flowerpot"
     path = f"/messages/{ask(anna, bo, 'Harp', secret)}"
     wait_for("the saved message", lambda: is_on_disk(anna, secret))
@@ -47,8 +47,8 @@ def test_a_deleted_chat_leaves_no_text_on_disk(both):
     wait_for("the erasure", lambda: not is_on_disk(anna, secret))
 
 
-def test_message_delete_requires_confirmation_and_an_unambiguous_chat(both, capsys):
-    anna, bo = both
+def test_message_delete_requires_confirmation_and_an_unambiguous_chat(browser_pair, capsys):
+    anna, bo = browser_pair
     for item in ("Oak table", "Oak bench"):
         ask(anna, bo, item, "How wide is it?")
     home = ["--home", str(anna.home.home.path)]
@@ -71,8 +71,8 @@ def test_message_delete_requires_confirmation_and_an_unambiguous_chat(both, caps
     assert chats(anna).keys() & {"Oak table", "Oak bench"} == {"Oak bench"}
 
 
-def test_the_trade_page_offers_to_delete_its_chat(both):
-    anna, bo = both
+def test_the_trade_page_offers_to_delete_its_chat(browser_pair):
+    anna, bo = browser_pair
     thread = ask(anna, bo, "Cello", "Is it in tune?")
     trade = bo.home.post("/v1/trades", {"lot": anna.home.get(f"/v1/threads/{thread}")["lot"]})["id"]
     anna.home.wait_for_trade(trade)

@@ -13,9 +13,9 @@ pytestmark = pytest.mark.e2e
 
 
 def test_the_map_widens_to_fit_the_results_or_counts_those_outside(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     latitude, longitude = centre_of(parse_cell(bo.home.get("/v1/places")["places"][0]["cell"]))
     price = {"minor": 0, "per_amount": 1, "currency": "EUR"}
     for name, south in (("Kinderstuhl aus Holz", 0), ("Gartenstuhl", 0.045), ("Rollstuhl", 0)):

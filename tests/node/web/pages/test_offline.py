@@ -8,8 +8,8 @@ from typing import Any
 from urllib.request import Request, urlopen
 
 import pytest
-from tests.node.web.asking import entered
-from tests.node.web.browsers import Browser, listed
+from tests.node.web.browsers import Browser, publish_listing
+from tests.node.web.http_client import open_sign_in_link
 
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.clock import machine_clock
@@ -23,12 +23,12 @@ def _copy(browser: Browser) -> Any:
 
 
 def test_a_loans_page_is_available_offline_from_acceptance_until_the_return(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = (browser.home for browser in both)
-    lender, borrower = both[0], Browser(bo, "door")
+    anna, bo = (browser.home for browser in browser_pair)
+    lender, borrower = browser_pair[0], Browser(bo, "door")
     anna.post("/v1/settings", {"key": "place", "value": "<b>Elm Street 1</b>"})
-    lot = listed(lender, name="Drill", lent_s=3 * 24 * 3600, deposit_minor=2000)
+    lot = publish_listing(lender, name="Drill", lent_s=3 * 24 * 3600, deposit_minor=2000)
     bo.wait_for_offer(lot)
     seen = seen_in_lot(bo.get(f"/v1/lots/{lot}"), 1, machine_clock())
     trade = bo.post("/v1/trades", {"lot": lot, "seen": seen})["id"]
@@ -56,26 +56,26 @@ def test_a_loans_page_is_available_offline_from_acceptance_until_the_return(
 
     bo.post(f"/v1/trades/{trade}/return", {"code": code})
     assert _copy(borrower)["trades"] == {}
-    assert borrower.get(f"/trade/{trade}/pickup").goes_to == f"/trade/{trade}"
+    assert borrower.get(f"/trade/{trade}/pickup").location == f"/trade/{trade}"
 
 
 def test_the_offline_trades_route_returns_204_until_its_content_changes(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna = both[0]
+    anna = browser_pair[0]
     wait_for(
         "a quiet moment",
         lambda: anna.get("/offline/trades", have=_copy(anna)["version"]).status == 204,
     )
     version = _copy(anna)["version"]
-    listed(anna, name="Kite")
+    publish_listing(anna, name="Kite")
     wait_for("a new version", lambda: anna.get("/offline/trades", have=version).status == 200)
 
 
 def test_private_pages_are_sent_with_no_store_but_offline_assets_are_cacheable(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    origin, cookie = entered(both[0].home.post("/v1/page")["link"])
+    origin, cookie = open_sign_in_link(browser_pair[0].home.post("/v1/page")["link"])
 
     def cache_control(path: str) -> list[str]:
         with urlopen(Request(origin + path, headers={"Cookie": cookie})) as response:  # noqa: S310
@@ -83,6 +83,6 @@ def test_private_pages_are_sent_with_no_store_but_offline_assets_are_cacheable(
 
     for path in ("/", "/messages", "/things", "/node", "/offline/trades"):
         assert cache_control(path) == ["no-store"]
-    files = _copy(both[0])["files"]
+    files = _copy(browser_pair[0])["files"]
     assert any(path.startswith("/static/style.css?v=") for path in files)
     assert all(cache_control(path) != ["no-store"] for path in files)

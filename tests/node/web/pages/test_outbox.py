@@ -7,15 +7,15 @@ import re
 from secrets import token_hex
 
 import pytest
-from tests.node.web.asking import Answer
-from tests.node.web.browsers import Browser, listed
+from tests.node.web.browsers import Browser, publish_listing
+from tests.node.web.http_client import PageResponse
 
 from passby.node.lab.demo.local_cluster import wait_for
 
 pytestmark = pytest.mark.e2e
 
 
-def _send(browser: Browser, **fields: str) -> Answer:
+def _send(browser: Browser, **fields: str) -> PageResponse:
     (session,) = re.findall(r'"passby-session" data-id="(\w+)"', browser.get("/sign-out").page)
     return browser.post("/outbox", **{"session": session, "id": token_hex(16), **fields})
 
@@ -26,10 +26,10 @@ def _texts(browser: Browser, chat: str) -> list[str]:
 
 
 def test_queued_messages_are_deduplicated_by_id_and_not_by_text(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
-    lot = listed(anna, name="Ladder")
+    anna, bo = browser_pair
+    lot = publish_listing(anna, name="Ladder")
     bo.home.wait_for_offer(lot)
     question = {"id": token_hex(16), "to": f"/thing/{lot}/question", "text": "How long?"}
     (chat,) = {json.loads(_send(bo, **question).page)["chat"] for _ in range(2)}
@@ -44,10 +44,10 @@ def test_queued_messages_are_deduplicated_by_id_and_not_by_text(
 
 
 def test_messages_that_cannot_be_sent_are_refused_with_a_reason(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
-    lot = listed(anna, name="Violin")
+    anna, bo = browser_pair
+    lot = publish_listing(anna, name="Violin")
     bo.home.wait_for_offer(lot)
     valid = {"to": f"/thing/{lot}/question", "text": "Hello"}
     for wrong in ({"id": ""}, {"text": " "}, {"to": "/node"}, {"to": f"/trade/{'0' * 64}/say"}):

@@ -9,7 +9,7 @@ from secrets import token_hex
 from typing import Any
 
 import pytest
-from tests.node.web.browsers import Browser, listed, seen
+from tests.node.web.browsers import Browser, publish_listing, wait_for_listing
 
 from passby.node.lab.demo.local_cluster import wait_for
 
@@ -48,19 +48,19 @@ def _send_code(browser: Browser, to: str, code: str) -> Any:
 
 
 def test_counter_offers_preserve_the_quantity_pickup_time_note_and_chosen_address(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     anna.home.post("/v1/settings", {"key": "place", "value": "Jam Street 1"})
-    lot = listed(anna, name="Apples", unit="GRM", amount=5000, price=PER_KG)
-    path = seen(bo, lot)
+    lot = publish_listing(anna, name="Apples", unit="GRM", amount=5000, price=PER_KG)
+    path = wait_for_listing(bo, lot)
     (form,) = re.findall(r'<form class="stack" id="ask".*?</form>', bo.get(path).page, re.DOTALL)
     assert "Send offer" in form
     assert bo.read(path).count("Quantity") == 1
     day = (datetime.now().astimezone() + timedelta(days=3)).date()
     fields = {"thousands": "2", "day": str(day), "time": "18:00", "text": "By bike"}
     assert bo.post(f"{path}/ask", **fields, offer="1", price="").status == 422
-    assert bo.post(f"{path}/ask", **fields, price="3").goes_to == f"{path}#offers"
+    assert bo.post(f"{path}/ask", **fields, price="3").location == f"{path}#offers"
 
     offer = _offer_path(anna, lot)
     for page in ("/", path):
@@ -72,19 +72,19 @@ def test_counter_offers_preserve_the_quantity_pickup_time_note_and_chosen_addres
     anna.post(f"{offer}/counter", price="5.50", place="Orchard 2", shown_place="Jam Street 1")
     bo.post(f"{_offer_path(bo, lot)}/counter", price="4")
     anna.post(f"{_offer_path(anna, lot)}/counter", price="5")
-    trade = bo.post(f"{_offer_path(bo, lot)}/accept").goes_to
+    trade = bo.post(f"{_offer_path(bo, lot)}/accept").location
     wait_for("the address", lambda: "Pickup address: Orchard 2" in bo.read(trade))
     assert re.search("From Anna: Apples 2 kg · €5 .* at 18:00.*By bike", bo.read(trade))
     assert "Jam Street" not in bo.read(trade)
 
 
 def test_no_pickup_address_is_shared_if_the_seller_clears_the_field_when_accepting(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     anna.home.post("/v1/settings", {"key": "place", "value": "Jam Street 1"})
     assert "for all your listings" in anna.read("/offer")
-    lot = listed(anna, name="Pears")
+    lot = publish_listing(anna, name="Pears")
     bo.home.wait_for_offer(lot)
     trade = bo.home.post("/v1/trades", {"lot": lot})["id"]
     anna.home.wait_for_trade(trade)
@@ -95,10 +95,10 @@ def test_no_pickup_address_is_shared_if_the_seller_clears_the_field_when_accepti
 
 
 def test_a_resent_pickup_code_hands_over_once_and_a_discount_updates_the_displayed_prices(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
-    lot = listed(anna, name="Plums", unit="GRM", amount=5000, price=PER_KG)
+    anna, bo = browser_pair
+    lot = publish_listing(anna, name="Plums", unit="GRM", amount=5000, price=PER_KG)
     trade, code = _agreed(anna, bo, lot, amount=2000)
     path = f"/trade/{trade}"
     saved = json.loads(anna.get("/offline/trades").page)["trades"][trade]
@@ -122,13 +122,15 @@ def test_a_resent_pickup_code_hands_over_once_and_a_discount_updates_the_display
     assert "Plums 2 kg · €6" in anna.read(path)
     anna.post(f"{path}/terms/accept-issue", report=str(issue["number"]))
     wait_for("the discount", lambda: "Plums 2 kg · €3" in bo.read(path))
-    for browser in both:
+    for browser in browser_pair:
         assert "Plums 2 kg · €3" in browser.read("/trades")
 
 
-def test_a_returned_loan_is_relisted_from_my_listings(both: tuple[Browser, Browser]) -> None:
-    anna, bo = both
-    trade, code = _agreed(anna, bo, listed(anna, name="Drill", lent_s=86_400))
+def test_a_returned_loan_is_relisted_from_my_listings(
+    browser_pair: tuple[Browser, Browser],
+) -> None:
+    anna, bo = browser_pair
+    trade, code = _agreed(anna, bo, publish_listing(anna, name="Drill", lent_s=86_400))
     path = f"/trade/{trade}"
     assert "Drill On loan" not in anna.read("/things")
     anna.post(f"{path}/hand-over", code=code)
@@ -140,5 +142,5 @@ def test_a_returned_loan_is_relisted_from_my_listings(both: tuple[Browser, Brows
         assert _send_code(bo, f"{path}/bring-back", code) == {"chat": path}
     wait_for("the return", lambda: "Drill Returned Relist" in anna.read("/things"))
     assert f'action="{path}/put-back"' in anna.get("/things").page
-    assert anna.post(f"{path}/put-back", back="/things").goes_to == "/things"
+    assert anna.post(f"{path}/put-back", back="/things").location == "/things"
     assert "Drill" in anna.read("/things").partition("Wanted listings")[0]

@@ -7,7 +7,7 @@ import time
 from datetime import datetime
 
 import pytest
-from tests.node.web.browsers import Browser, listed, seen, words
+from tests.node.web.browsers import Browser, page_text, publish_listing, wait_for_listing
 
 from passby.node.cli.render_trades import _pickup_facts
 from passby.node.lab.demo.local_cluster import wait_for
@@ -23,29 +23,31 @@ def euros(minor: int) -> dict[str, object]:
 
 
 def test_a_seller_answers_a_wanted_listing_by_quoting_the_price_of_an_existing_offer(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
-    request = seen(anna, listed(bo, name="Ladder", side="request", price=euros(2000)))
+    anna, bo = browser_pair
+    request = wait_for_listing(
+        anna, publish_listing(bo, name="Ladder", side="request", price=euros(2000))
+    )
     assert "I have one" in anna.read(request)
-    offer = listed(anna, name="Ladder", price=euros(1200))
+    offer = publish_listing(anna, name="Ladder", price=euros(1200))
     wait_for("the offer", lambda: "Send price: €12" in anna.read(request))
     assert "Bo can accept it straight away" in anna.read(request)
     (answer,) = re.findall(r'name="answer" value="([^"]+)"', anna.get(request).page)
     assert anna.post(f"{request}/send-price", answer=f"0{answer}").status == 422
     assert "We’ll let you know when Bo replies." in anna.read(
-        anna.post(f"{request}/send-price", answer=answer).goes_to
+        anna.post(f"{request}/send-price", answer=answer).location
     )
     wait_for("the quote", lambda: "is offering it to you for €12" in bo.read(f"/thing/{offer}"))
     assert [lot["id"] for lot in anna.home.get("/v1/book", own=1)["lots"]] == [offer]
 
 
 def test_accepting_a_bid_asks_for_the_address_and_both_see_the_pickup_time(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
-    lot = listed(anna, name="Kettle", price=euros(900))
-    seen(bo, lot)
+    anna, bo = browser_pair
+    lot = publish_listing(anna, name="Kettle", price=euros(900))
+    wait_for_listing(bo, lot)
     bo.home.post("/v1/bids", {"lot": lot, "total_minor": 700})
     wait_for("the bid", lambda: "Bo offered" in anna.read("/"))
     assert ADDRESS_FIELD in anna.read("/")
@@ -66,18 +68,18 @@ def test_accepting_a_bid_asks_for_the_address_and_both_see_the_pickup_time(
     assert ADDRESS_FIELD not in anna.read("/")
 
     clock = f"{datetime.fromtimestamp(pickup_s).astimezone():%H:%M}"
-    for party in both:
+    for party in browser_pair:
         assert re.search(rf"Pickup: \w+ at about {clock}", party.read(trade))
         ((label, text),) = _pickup_facts(party.home.get(f"/v1/trades/{trade_id}"))
         assert (label, clock in text) == ("pickup", True)
 
 
 def test_a_pickup_address_entered_when_accepting_a_bid_is_saved_in_the_settings(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
-    lot = listed(bo, name="Toaster", price=euros(900))
-    seen(anna, lot)
+    anna, bo = browser_pair
+    lot = publish_listing(bo, name="Toaster", price=euros(900))
+    wait_for_listing(anna, lot)
     anna.home.post("/v1/bids", {"lot": lot, "total_minor": 700})
     (bid,) = wait_for(
         "the bid", lambda: [b for b in bo.home.get("/v1/quotes")["bids"] if b["about"] == lot]
@@ -86,9 +88,9 @@ def test_a_pickup_address_entered_when_accepting_a_bid_is_saved_in_the_settings(
     assert bo.home.home.config().place == "Am Sande 5, Lüneburg"
 
 
-def test_a_profile_lists_distant_listings(both: tuple[Browser, Browser]) -> None:
-    anna, bo = both
-    lot = listed(anna, name="Canoe", lat=52.09, lon=5.12)
+def test_a_profile_lists_distant_listings(browser_pair: tuple[Browser, Browser]) -> None:
+    anna, bo = browser_pair
+    lot = publish_listing(anna, name="Canoe", lat=52.09, lon=5.12)
     profile = f"/person/{anna.home.get(f'/v1/lots/{lot}')['author']}"
     bo.post("/routes", **{"from": "Amsterdam", "to": "Utrecht", "at": "7:30", "day-0": "on"})
     wait_for("the listing", lambda: "Canoe" in bo.read(profile))
@@ -98,25 +100,27 @@ def test_a_profile_lists_distant_listings(both: tuple[Browser, Browser]) -> None
 
 
 def test_a_listing_that_fits_the_users_car_links_to_the_garage_notification_setting(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     bo.post("/garage", name="Volvo V70")
-    page = seen(bo, listed(anna, name="Wipers for Volvo V70"))
+    page = wait_for_listing(bo, publish_listing(anna, name="Wipers for Volvo V70"))
     wait_for("the notification", lambda: "turn these notifications off" in bo.read("/"))
     assert 'href="/things?view=items#garage"' in bo.get(page).page
 
 
 def test_the_offer_form_asks_for_a_single_items_original_price_without_a_quantity(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    assert "What did it cost new?" in both[0].read("/offer", what="Yeast, expires in 2 weeks")
+    assert "What did it cost new?" in browser_pair[0].read(
+        "/offer", what="Yeast, expires in 2 weeks"
+    )
 
 
 def test_a_commute_described_in_a_listing_form_is_never_published_in_the_title(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, _ = both
+    anna, _ = browser_pair
     route = "I commute from Rotterdam to Utrecht Monday to Friday, leaving at 8 and home by 6"
     what = f"Looking for cat food. {route}"
     preview = anna.read("/look", what=what)
@@ -125,15 +129,17 @@ def test_a_commute_described_in_a_listing_form_is_never_published_in_the_title(
     assert anna.post("/look", what=what).status == 303
     for path, text in [("/look", route), ("/offer", f"Sofa, 20 euro. {route}")]:
         refused = anna.post(path, what=text)
-        assert (refused.status, "looks like your route" in words(refused)) == (422, True)
+        assert (refused.status, "looks like your route" in page_text(refused)) == (422, True)
     names = [lot["name"] for lot in anna.home.get("/v1/book", own=1, side="request")["lots"]]
     assert "Cat food" in names
     assert not any("Rotterdam" in name for name in names)
 
 
 def test_a_rejected_form_shows_its_error_even_if_no_field_can_be_highlighted(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    refused = both[0].post("/look", what="cat food, pickup at Xqzzyville")
-    assert (refused.status, "Could not find a place called" in words(refused)) == (422, True)
-    assert "check the highlighted fields" in words(both[0].post("/look", what="jam", until="xq"))
+    refused = browser_pair[0].post("/look", what="cat food, pickup at Xqzzyville")
+    assert (refused.status, "Could not find a place called" in page_text(refused)) == (422, True)
+    assert "check the highlighted fields" in page_text(
+        browser_pair[0].post("/look", what="jam", until="xq")
+    )

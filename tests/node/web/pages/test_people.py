@@ -7,7 +7,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from tests.node.web.browsers import CELL, Browser, listed, words
+from tests.node.web.browsers import CELL, Browser, page_text, publish_listing
 
 from passby.ledger.entry_drafts import Draft, compose
 from passby.ledger.ingest import SignatureCheck, admit
@@ -27,7 +27,7 @@ def test_the_ledger_entries_page_opens_even_if_a_payload_is_not_a_dict(tmp_path:
     try:
         node.start()
         node.wait_until_up()
-        listed(Browser(node), name="Ladder")
+        publish_listing(Browser(node), name="Ladder")
         node.stop()
         drafts = [Draft(_UNKNOWN_TYPE, payload=encode(value)) for value in (["a"], "b", 3)]
         with closing(SqliteStore(node.home.database_path)) as store:
@@ -41,6 +41,6 @@ def test_the_ledger_entries_page_opens_even_if_a_payload_is_not_a_dict(tmp_path:
         assert payloads == [3, "b", ["a"]]
         page = Browser(node).get(f"/person/{key.public.hex()}/said")
         assert page.status == 200
-        assert "Ladder" in words(page)
+        assert "Ladder" in page_text(page)
     finally:
         node.stop()

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 from tests.node.features.guest_hosting.conftest import Operator, ada
-from tests.node.web.browsers import Browser, words
-from tests.node.web.every_state import neighbours
+from tests.node.web.browsers import Browser, page_text
+from tests.node.web.every_state import unconnected_nodes
 from tests.node.web.reviewed import COMPLAINT, badly_reviewed
 from tests.shell import run_passby
 
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.e2e
 
 @pytest.fixture(scope="module")
 def ben(ada: Operator, tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalNode]:
-    with neighbours(tmp_path_factory.mktemp("p"), "Ben") as (node,):
+    with unconnected_nodes(tmp_path_factory.mktemp("p"), "Ben") as (node,):
         node.post("/v1/join", {"address": ada.get("/v1/invite")["link"]})
         badly_reviewed(ada, node, is_named=True)
         yield node
@@ -30,8 +30,8 @@ def test_a_review_by_someone_outside_the_viewers_web_of_trust_is_marked_as_not_c
     ada: Operator, ben: LocalNode
 ) -> None:
     author, carla = ada.get("/v1/id")["author"], ada.take("Carla")
-    wait_for("the review", lambda: COMPLAINT in words(carla.get(f"/person/{author}")))
-    page = words(carla.get(f"/person/{author}"))
+    wait_for("the review", lambda: COMPLAINT in page_text(carla.get(f"/person/{author}")))
+    page = page_text(carla.get(f"/person/{author}"))
     assert "1 review" in page
     assert f"★☆☆☆☆ {COMPLAINT}" in page
     assert "Not counted in the rating you see, because this reviewer isn’t closely" in page
@@ -39,7 +39,7 @@ def test_a_review_by_someone_outside_the_viewers_web_of_trust_is_marked_as_not_c
     assert "No reviews" not in page
     known = ada.node("Carla").call("GET", f"/v1/reputation?author={author}")
     assert reputation_summary(known) == "Ada has 1 review that doesn’t count towards a rating."
-    assert "My trades" in words(carla.get("/profile"))
+    assert "My trades" in page_text(carla.get("/profile"))
 
 
 def test_a_profile_still_shows_the_shared_trade_after_the_viewer_gave_one_star(

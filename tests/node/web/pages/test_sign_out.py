@@ -11,10 +11,12 @@ pytestmark = pytest.mark.e2e
 
 
 @pytest.mark.parametrize("scope", ["look", "door", "whole"])
-def test_signing_out_ends_only_this_session(both: tuple[Browser, Browser], scope: str) -> None:
-    browser = Browser(both[0].home, scope)
+def test_signing_out_ends_only_this_session(
+    browser_pair: tuple[Browser, Browser], scope: str
+) -> None:
+    browser = Browser(browser_pair[0].home, scope)
     (challenge,) = re.findall(r'data-proof="(\S+) ', browser.get("/sign-out").page)
     assert browser.get(challenge).status == 200
-    assert browser.post("/sign-out").goes_to == "/"
+    assert browser.post("/sign-out").location == "/"
     assert [browser.get(path).status for path in ("/", "/missed", challenge)] == [401] * 3
-    assert both[0].get("/").status == 200
+    assert browser_pair[0].get("/").status == 200

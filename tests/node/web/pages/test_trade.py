@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 import pytest
-from tests.node.web.browsers import Browser, listed, seen
+from tests.node.web.browsers import Browser, publish_listing, wait_for_listing
 from tests.polling import wait_for_chain
 
 from passby.node.lab.demo.local_cluster import wait_for
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.e2e
 
 def _asked(anna: Browser, bo: Browser, lot: str, **form: str) -> str:
     """Have Bo request Anna's listing, and return the trade's path once it has reached her."""
-    path = bo.post(f"{seen(bo, lot)}/ask", **form).goes_to
+    path = bo.post(f"{wait_for_listing(bo, lot)}/ask", **form).location
     anna.home.wait_for_trade(path.rpartition("/")[2])
     return path
 
@@ -37,10 +37,10 @@ def _handed_over(anna: Browser, bo: Browser, trade: str) -> None:
 
 
 def test_the_first_acceptance_shares_the_pickup_address_and_time(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
-    lot = listed(anna, name="Rocking horse")
+    anna, bo = browser_pair
+    lot = publish_listing(anna, name="Rocking horse")
     trade = _asked(anna, bo, lot, when="tomorrow at 18:00")
     for page in ("/", trade):
         assert "Free · Pickup: tomorrow at 18:00" in anna.read(page)
@@ -51,17 +51,17 @@ def test_the_first_acceptance_shares_the_pickup_address_and_time(
     wait_for("the door", lambda: "Pickup address: Elderstraat 14, second bell" in bo.read(trade))
     assert "Pickup: tomorrow at 18:00" in bo.read(trade)
     assert "Your address: Elderstraat 14" in anna.read(trade)
-    other = _asked(anna, bo, listed(anna, name="Sledge"))
+    other = _asked(anna, bo, publish_listing(anna, name="Sledge"))
     for page in ("/", other):
         assert re.search(r'name="place"[^>]* value="Elderstraat 14', anna.get(page).page)
 
 
 def test_accepting_without_an_address_prompts_for_one_until_it_is_shared(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     anna.home.post("/v1/settings", {"key": "place", "value": ""})
-    trade = _agreed(anna, bo, listed(anna, name="Spinning top"))
+    trade = _agreed(anna, bo, publish_listing(anna, name="Spinning top"))
     assert "once it arrives from Anna" in bo.read(trade)
     assert "Share address" in anna.read(trade)
     for page in ("/", trade):
@@ -76,10 +76,10 @@ def test_accepting_without_an_address_prompts_for_one_until_it_is_shared(
     assert "Pickup address:" not in bo.read(trade)
 
 
-def test_a_loan_is_returned_paid_and_rated(both: tuple[Browser, Browser]) -> None:
-    anna, bo = both
+def test_a_loan_is_returned_paid_and_rated(browser_pair: tuple[Browser, Browser]) -> None:
+    anna, bo = browser_pair
     price = {"minor": 300, "per_amount": 1, "currency": "EUR"}
-    lot = listed(anna, name="Jigsaw", lent_s=86_400, price=price)
+    lot = publish_listing(anna, name="Jigsaw", lent_s=86_400, price=price)
     trade = _agreed(anna, bo, lot)
     _handed_over(anna, bo, trade)
     assert "Jigsaw On loan" in anna.read("/things")
@@ -106,11 +106,13 @@ def test_a_loan_is_returned_paid_and_rated(both: tuple[Browser, Browser]) -> Non
 
 
 def test_a_short_delivery_is_settled_when_the_seller_confirms_a_reduced_payment(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     price = {"minor": 100, "per_amount": 1, "currency": "EUR"}
-    trade = _agreed(anna, bo, listed(anna, name="Wine glasses", amount=3, price=price), amount="3")
+    trade = _agreed(
+        anna, bo, publish_listing(anna, name="Wine glasses", amount=3, price=price), amount="3"
+    )
     words = re.findall(r"<b>(\w+)</b>", bo.get(f"{trade}/words").page)
     assert anna.post(f"{trade}/hand-over", code=" ".join(words)).status == 303
     wait_for("the thing", lambda: "Is everything OK?" in bo.read(trade))
@@ -126,19 +128,21 @@ def test_a_short_delivery_is_settled_when_the_seller_confirms_a_reduced_payment(
 
 
 def test_an_overdue_loan_prompts_the_borrower_to_return_the_item(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
-    trade = _agreed(anna, bo, listed(anna, name="Pasta machine", lent_s=1))
+    anna, bo = browser_pair
+    trade = _agreed(anna, bo, publish_listing(anna, name="Pasta machine", lent_s=1))
     _handed_over(anna, bo, trade)
-    for one in both:
+    for one in browser_pair:
         wait_for("its time", lambda one=one: "overdue since" in one.read("/"))  # type: ignore[misc]
     assert "Returning the item? Scan Anna’s return code" in bo.read("/")
 
 
-def test_the_pickup_time_can_be_changed_before_acceptance(both: tuple[Browser, Browser]) -> None:
-    anna, bo = both
-    trade = _asked(anna, bo, listed(anna, name="Birdhouse"))
+def test_the_pickup_time_can_be_changed_before_acceptance(
+    browser_pair: tuple[Browser, Browser],
+) -> None:
+    anna, bo = browser_pair
+    trade = _asked(anna, bo, publish_listing(anna, name="Birdhouse"))
     (link,) = re.findall(rf'href="({trade}\?ask=day)#day"', anna.get("/").page)
     page = anna.get(link).page
     assert '<details id="day" open>' in page
@@ -155,12 +159,12 @@ def test_the_pickup_time_can_be_changed_before_acceptance(both: tuple[Browser, B
 
 
 def test_a_wanted_listing_is_answered_with_an_offer_that_can_be_accepted(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
-    asked = bo.post("/look", what="a tin opener", who="all").goes_to
+    anna, bo = browser_pair
+    asked = bo.post("/look", what="a tin opener", who="all").location
     request = asked.partition("?")[0].rpartition("/")[2]
-    seen(anna, request)
+    wait_for_listing(anna, request)
     assert anna.post("/offer", what="tin opener, 2 euro", answers=request).status == 303
     said = "Anna sent you an offer: Tin opener · €2"
     wait_for("the answer", lambda: said in bo.read("/messages").replace("\xa0", " "))
@@ -169,16 +173,16 @@ def test_a_wanted_listing_is_answered_with_an_offer_that_can_be_accepted(
     )
     page = bo.get(thread).page
     ((take, quote),) = re.findall(r'action="(/thing/\w+/take)".*name="quote" value="(\w+)"', page)
-    assert bo.post(take, quote=quote).goes_to.startswith("/trade/")
+    assert bo.post(take, quote=quote).location.startswith("/trade/")
 
 
 def test_the_trade_page_shows_earlier_messages_and_marks_them_read(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
-    lots = [listed(anna, name=name) for name in ("Red kite", "Blue kite")]
+    anna, bo = browser_pair
+    lots = [publish_listing(anna, name=name) for name in ("Red kite", "Blue kite")]
     for lot in lots:
-        bo.post(f"{seen(bo, lot)}/question", question="Does it fly?")
+        bo.post(f"{wait_for_listing(bo, lot)}/question", question="Does it fly?")
 
     def asked_about() -> set[str]:
         return {one["name"] for one in anna.home.get("/v1/threads")["threads"] if one["unread"]}
@@ -192,10 +196,10 @@ def test_the_trade_page_shows_earlier_messages_and_marks_them_read(
 
 
 def test_a_request_for_a_reserved_item_shows_a_waiting_list_button_instead_of_accept(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
-    lot = listed(anna, name="Weather vane")
+    anna, bo = browser_pair
+    lot = publish_listing(anna, name="Weather vane")
     first, second = _asked(anna, bo, lot), bo.home.post("/v1/trades", {"lot": lot})["id"]
     anna.home.wait_for_trade(second)
     assert f"{second}/yes" in anna.get(f"/trade/{second}").page
@@ -218,9 +222,9 @@ def test_a_request_for_a_reserved_item_shows_a_waiting_list_button_instead_of_ac
 @pytest.mark.parametrize(
     ("step", "why"), [("pause", "This listing is paused."), ("end", "The listing was removed")]
 )
-def test_a_request_for_a_paused_or_removed_listing_cannot_be_accepted(both, step, why):
-    anna, bo = both
-    lot = listed(anna, name="Bird cage")
+def test_a_request_for_a_paused_or_removed_listing_cannot_be_accepted(browser_pair, step, why):
+    anna, bo = browser_pair
+    lot = publish_listing(anna, name="Bird cage")
     trade = _asked(anna, bo, lot)
     assert anna.post(f"/thing/{lot}/{step}").status == 303
     wait_for("the explanation", lambda: why in anna.read(trade))
@@ -232,18 +236,18 @@ def test_a_request_for_a_paused_or_removed_listing_cannot_be_accepted(both, step
 
 
 def test_a_pickup_only_session_can_mark_a_payment_but_cannot_accept_a_request(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     price = {"minor": 1850, "per_amount": 1, "currency": "EUR"}
-    trade = _asked(anna, bo, listed(anna, name="Cuckoo clock", price=price))
+    trade = _asked(anna, bo, publish_listing(anna, name="Cuckoo clock", price=price))
     hers, his = Browser(anna.home, "door"), Browser(bo.home, "door")
     for path in ("/", trade, "/messages"):
         assert "/yes" not in hers.get(path).page
     assert "This phone can only be used for pickups." in hers.read(trade)
     assert his.post(f"{trade}/pay").status == 409
     anna.post(f"{trade}/yes")
-    for one in both:
+    for one in browser_pair:
         one.home.wait_for_state(trade[7:], "CONFIRMED")
     assert "Payment: €18.50" in his.read(trade)
     _handed_over(anna, bo, trade)
@@ -258,28 +262,28 @@ def test_a_pickup_only_session_can_mark_a_payment_but_cannot_accept_a_request(
 
 
 def test_the_form_sets_a_per_person_limit_and_a_loan_period_in_the_right_units(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     form = {"what": "plums", "amount": "10 kg", "way": "sell", "price": "2 euro per kg"}
     assert "same unit as the quantity (10 kg)" in anna.post("/offer", **form, share="3").page
-    path = anna.post("/offer", **form, share="2.5 kg").goes_to.partition("?")[0]
+    path = anna.post("/offer", **form, share="2.5 kg").location.partition("?")[0]
     lot = path.rpartition("/")[2]
-    assert 'max="2.5" step="0.001" value="1"' in bo.get(seen(bo, lot)).page
+    assert 'max="2.5" step="0.001" value="1"' in bo.get(wait_for_listing(bo, lot)).page
     for typed in ("2.501", "", "1e3"):
         assert bo.post(f"{path}/ask", thousands=typed).status == 422
     assert "1.5 kg · €3" in anna.read(_asked(anna, bo, lot, thousands="1.5"))
 
     assert anna.post("/offer", what="sander", way="lend", days="0").status == 422
-    path = anna.post("/offer", what="sander", way="lend", days="3").goes_to.partition("?")[0]
+    path = anna.post("/offer", what="sander", way="lend", days="3").location.partition("?")[0]
     assert "Free to borrow" in anna.read(path)
     assert "Loan period: 3 days" in anna.read(path, **{"as": "stranger"})
 
 
-def test_holiday_mode_survives_a_crash(both: tuple[Browser, Browser]) -> None:
-    anna, bo = both
-    lot = listed(anna, name="Deck chair")
-    seen(bo, lot)
+def test_holiday_mode_survives_a_crash(browser_pair: tuple[Browser, Browser]) -> None:
+    anna, bo = browser_pair
+    lot = publish_listing(anna, name="Deck chair")
+    wait_for_listing(bo, lot)
     for typed in ("", "soonish", "yesterday", "99999999 weeks"):
         assert anna.post("/away", when=typed).status == 422
     assert anna.post("/away", when="next week").status == 303
@@ -292,17 +296,17 @@ def test_holiday_mode_survives_a_crash(both: tuple[Browser, Browser]) -> None:
     anna = Browser(anna.home)
     assert "Holiday mode is on until" in anna.read("/")
     assert "still live" not in anna.read("/away")
-    listed(anna, name="Parasol")
+    publish_listing(anna, name="Parasol")
     assert "still live" in anna.read("/away")
     assert anna.post("/away/back").status == 303
     assert anna.home.get(f"/v1/lots/{lot}")["remaining"] == 1
 
 
 def test_a_blocked_neighbours_messages_in_an_open_trade_can_be_read(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = Browser(both[0].home), both[1]
-    trade = _agreed(anna, bo, listed(anna, name="Gnome"))
+    anna, bo = Browser(browser_pair[0].home), browser_pair[1]
+    trade = _agreed(anna, bo, publish_listing(anna, name="Gnome"))
     bo.post(f"{trade}/say", text="How ugly!")
     wait_for("his words", lambda: "How ugly!" in anna.read("/messages"))
     assert anna.post(f"/person/{bo.home.get('/v1/id')['author']}/hide").status == 303

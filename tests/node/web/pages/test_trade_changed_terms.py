@@ -13,8 +13,8 @@ import time
 from typing import Any, Final
 
 import pytest
-from tests.node.web.browsers import Browser, listed, seen, words
-from tests.node.web.three_ways import Page, Program, Terminal
+from tests.node.web.browsers import Browser, page_text, publish_listing, wait_for_listing
+from tests.node.web.confirmation_clients import ApiClient, Page, Terminal
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.api.terms_snapshot import seen_in_lot, seen_in_trade
@@ -55,8 +55,8 @@ def _changes() -> dict[str, dict[str, Any]]:
 
 def _offered(anna: Browser, bo: Browser, name: str = "Vase") -> dict[str, Any]:
     """Have Anna offer three vases at 12 euro each; return them as Bo sees them."""
-    lot = listed(anna, name=name, amount=3, price=EURO, window=_tomorrow(10))
-    seen(bo, lot)
+    lot = publish_listing(anna, name=name, amount=3, price=EURO, window=_tomorrow(10))
+    wait_for_listing(bo, lot)
     found: dict[str, Any] = bo.home.get(f"/v1/lots/{lot}")
     return found
 
@@ -83,12 +83,12 @@ class RequestScenario:
         self.anna, self.bo = anna, bo
         self.lot = _offered(anna, bo, self.name)
 
-    def look(self, way: str) -> Program | Page | Terminal:
+    def look(self, way: str) -> ApiClient | Page | Terminal:
         lot = self.lot
         path, thing = lot["id"], f"/thing/{lot['id']}"
         if way == "program":
             shown = seen_in_lot(lot, lot["remaining"], lot["at_ms"])
-            return Program(self.bo, "/v1/trades", {"lot": path, "request": ""}, shown)
+            return ApiClient(self.bo, "/v1/trades", {"lot": path, "request": ""}, shown)
         if way == "page":
             return Page(self.bo, thing, f"{thing}/ask")
         return Terminal(self.bo, f"buy {path[:12]}")
@@ -105,19 +105,19 @@ class SwapScenario(RequestScenario):
 
     def __init__(self, anna: Browser, bo: Browser) -> None:
         super().__init__(anna, bo)
-        self.lamp = listed(bo, name="Lamp")
+        self.lamp = publish_listing(bo, name="Lamp")
         # A terminal first shows any earlier change.
         _changed(anna, bo, self.lot["id"], {"text": "They are blue"})
         self.lot = bo.home.get(f"/v1/lots/{self.lot['id']}")
 
-    def look(self, way: str) -> Program | Page | Terminal:
+    def look(self, way: str) -> ApiClient | Page | Terminal:
         lot = self.lot
         if way == "terminal":
             return Terminal(self.bo, f"swap {self.lamp[:12]} for {lot['id'][:12]}")
         body = {"lot": lot["id"], "given": [{"lot": self.lamp}], "even": True, "request": ""}
         with pytest.raises(ChangedError) as shown:
             self.bo.home.post("/v1/trades", {**body, "seen": None})
-        return Program(self.bo, "/v1/trades", body, shown.value.now)
+        return ApiClient(self.bo, "/v1/trades", body, shown.value.now)
 
 
 class BidScenario(RequestScenario):
@@ -135,12 +135,12 @@ class BidScenario(RequestScenario):
         self.bo.home.post("/v1/bids", {"lot": lot, "total_minor": total_minor, "amount": amount})
         wait_for("the bid", lambda: _bids(self.anna, lot) != before)
 
-    def look(self, way: str) -> Program | Page | Terminal:
+    def look(self, way: str) -> ApiClient | Page | Terminal:
         lot, thing = self.lot["id"], f"/thing/{self.lot['id']}"
         if way == "program":
             said = [{"total_minor": 3000, "amount": 3}]
             body = {"about": lot, "lot": lot, "total_minor": 3000}
-            return Program(self.anna, "/v1/quotes", body, said)
+            return ApiClient(self.anna, "/v1/quotes", body, said)
         if way == "page":
             return Page(self.anna, thing, r"/price-offers/\w+/accept")
         return Terminal(self.anna, f"accept {self.lot['name']}")
@@ -176,10 +176,10 @@ class RescheduleScenario(RequestScenario):
         trade = self.bo.home.get(f"/v1/trades/{self.trade}")
         return [one["until_ms"] for one in trade["asked_later"]]
 
-    def look(self, way: str) -> Program | Page | Terminal:
+    def look(self, way: str) -> ApiClient | Page | Terminal:
         if way == "program":
             shown = [{"until_ms": self._asked()[-1]}]
-            return Program(self.bo, f"/v1/trades/{self.trade}/later", {}, shown)
+            return ApiClient(self.bo, f"/v1/trades/{self.trade}/later", {}, shown)
         if way == "page":
             return Page(self.bo, f"/trade/{self.trade}", f"/trade/{self.trade}/another-day")
         return Terminal(self.bo, f"later {self.trade[:12]}")
@@ -215,9 +215,9 @@ TABLE = [
 
 @pytest.mark.parametrize(("value", "refusal"), QUANTITY_REFUSALS.items())
 def test_buy_sends_no_request_if_the_confirmed_quantity_is_no_longer_available(
-    value: str, refusal: str, both: tuple[Browser, Browser]
+    value: str, refusal: str, browser_pair: tuple[Browser, Browser]
 ) -> None:
-    matter = RequestScenario(*both)
+    matter = RequestScenario(*browser_pair)
     with Terminal(matter.bo, f"buy {matter.lot['id'][:12]} --amount all") as shown:
         matter.change(value)
         assert refusal in shown.yes()
@@ -226,9 +226,9 @@ def test_buy_sends_no_request_if_the_confirmed_quantity_is_no_longer_available(
 
 @pytest.mark.parametrize(("step", "way", "value"), TABLE)
 def test_a_confirmation_applies_only_to_the_terms_that_were_shown(
-    step: type[RequestScenario], way: str, value: str, both: tuple[Browser, Browser]
+    step: type[RequestScenario], way: str, value: str, browser_pair: tuple[Browser, Browser]
 ) -> None:
-    matter = step(*both)
+    matter = step(*browser_pair)
     with matter.look(way) as shown:
         matter.change(value)
         told = shown.yes()
@@ -239,12 +239,12 @@ def test_a_confirmation_applies_only_to_the_terms_that_were_shown(
 
 
 def test_an_api_request_that_omits_the_seen_field_uses_the_current_terms(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    lot = _offered(*both)["id"]
-    _changed(*both, lot, _changes()["price"])
-    both[1].home.post("/v1/trades", {"lot": lot})
-    (leg,) = _requests_for(both[1], lot)
+    lot = _offered(*browser_pair)["id"]
+    _changed(*browser_pair, lot, _changes()["price"])
+    browser_pair[1].home.post("/v1/trades", {"lot": lot})
+    (leg,) = _requests_for(browser_pair[1], lot)
     assert leg["total_minor"] == 6000
 
 
@@ -256,10 +256,10 @@ def _refused(home: LocalNode, path: str, **body: Any) -> str:
 
 
 def test_a_step_is_refused_if_the_trade_changed_since_it_was_seen(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = (one.home for one in both)
-    lot = _offered(*both)["id"]
+    anna, bo = (one.home for one in browser_pair)
+    lot = _offered(*browser_pair)["id"]
     asked = bo.post("/v1/trades", {"lot": lot, "amount": 3})
     path = f"/v1/trades/{asked['id']}"
     anna.wait_for_trade(asked["id"])
@@ -298,9 +298,9 @@ def test_a_step_is_refused_if_the_trade_changed_since_it_was_seen(
 
 
 def test_a_bid_and_a_quote_are_refused_if_the_seen_terms_changed(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     lot = _offered(anna, bo)
     shown = seen_in_lot(lot, 3, lot["at_ms"])
     bid = {"lot": lot["id"], "total_minor": 3000, "amount": 3}
@@ -328,10 +328,12 @@ def _fields(page: str, form: str = "") -> dict[str, str]:
     return {"seen": html.unescape(shown)}
 
 
-def test_the_trade_page_accepts_only_the_terms_that_it_shows(both: tuple[Browser, Browser]) -> None:
-    anna, bo = both
+def test_the_trade_page_accepts_only_the_terms_that_it_shows(
+    browser_pair: tuple[Browser, Browser],
+) -> None:
+    anna, bo = browser_pair
     lot = _offered(anna, bo)["id"]
-    trade = bo.post(f"/thing/{lot}/ask", amount="2").goes_to
+    trade = bo.post(f"/thing/{lot}/ask", amount="2").location
     anna.home.wait_for_trade(trade.rpartition("/")[2])
     taken_back = _fields(bo.get(trade).page, "/no")
     for page in ("/", trade):
@@ -339,7 +341,7 @@ def test_the_trade_page_accepts_only_the_terms_that_it_shows(both: tuple[Browser
     assert anna.post(f"{trade}/yes", **_fields(anna.get(trade).page)).status == 303
     bo.home.wait_for_state(trade.rpartition("/")[2], "CONFIRMED")
     refused = bo.post(f"{trade}/no", **taken_back)
-    assert (refused.status, "status of this trade has changed" in words(refused)) == (409, True)
+    assert (refused.status, "status of this trade has changed" in page_text(refused)) == (409, True)
     assert bo.post(f"{trade}/no", **_fields(refused.page, "/no")).status == 303
     bo.home.wait_for_state(trade.rpartition("/")[2], "CANCELLED")
 
@@ -349,16 +351,16 @@ def _run_cli(who: Browser, line: str) -> None:
 
 
 def test_a_request_is_accepted_at_the_reduced_price_that_the_buyer_was_told(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
     """The seller cuts the price after the request, and accepts in the CLI or the web app."""
-    anna, bo = both
+    anna, bo = browser_pair
     for says_yes in (
         lambda trade: _run_cli(anna, f"accept {trade[:12]}"),
         lambda trade: anna.post(f"/trade/{trade}/yes", **_fields(anna.get(f"/trade/{trade}").page)),
     ):
-        lot = listed(anna, name="Curtains", price={**EURO, "minor": 1500})
-        seen(bo, lot)
+        lot = publish_listing(anna, name="Curtains", price={**EURO, "minor": 1500})
+        wait_for_listing(bo, lot)
         trade = bo.home.post("/v1/trades", {"lot": lot, "request": ""})["id"]
         anna.home.wait_for_trade(trade)
         _run_cli(anna, f"edit {lot[:12]} 2 euro cheaper")
@@ -374,9 +376,9 @@ def test_a_request_is_accepted_at_the_reduced_price_that_the_buyer_was_told(
 
 
 def test_a_suggested_command_never_pays_more_than_the_price_shown_with_it(
-    both: tuple[Browser, Browser], capsys: pytest.CaptureFixture[str]
+    browser_pair: tuple[Browser, Browser], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     lot = _offered(anna, bo)["id"]
     home = ["--home", str(bo.home.home.path)]
     assert run(["buy", lot[:12], *home]) == Exit.USAGE
@@ -391,9 +393,9 @@ def test_a_suggested_command_never_pays_more_than_the_price_shown_with_it(
 
 
 def test_a_seller_is_told_before_accepting_that_the_listed_price_has_risen(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     lot = _offered(anna, bo)["id"]
     trade = bo.home.post("/v1/trades", {"lot": lot, "amount": 1, "request": ""})["id"]
     anna.home.wait_for_trade(trade)

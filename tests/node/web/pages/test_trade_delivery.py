@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 import pytest
-from tests.node.web.browsers import CELL, Browser, listed, seen
+from tests.node.web.browsers import CELL, Browser, publish_listing, wait_for_listing
 
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
@@ -28,20 +28,20 @@ def _hand_over(giver: Browser, receiver: Browser, trade: str) -> None:
 
 
 def test_sender_carrier_and_recipient_see_the_same_diagram_at_each_handover(
-    both: tuple[Browser, Browser], tmp_path: Path
+    browser_pair: tuple[Browser, Browser], tmp_path: Path
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     home = LocalNode(tmp_path / "c", "Cleo", CELL, *free_ports(1), time.time_ns() // 1_000_000)
     try:
         home.start()
         home.wait_until_up()
         home.post("/v1/join", {"address": anna.home.get("/v1/invite")["link"]})
         cleo = Browser(home)
-        paint = listed(anna, name="Wall paint")
-        room = listed(cleo, name="Room on my bike", category="carriage", carry_to=CELL)
+        paint = publish_listing(anna, name="Wall paint")
+        room = publish_listing(cleo, name="Room on my bike", category="carriage", carry_to=CELL)
         for one in (bo, cleo):
-            seen(one, paint)
-        seen(bo, room)
+            wait_for_listing(one, paint)
+        wait_for_listing(bo, room)
         asked = bo.home.post("/v1/trades", {"lot": paint, "carriers": [{"lot": room}]})["id"]
         trade, everybody = f"/trade/{asked}", (anna, cleo, bo)
         for one in (anna, cleo):

@@ -3,7 +3,7 @@
 import io
 
 import pytest
-from tests.node.web.browsers import listed
+from tests.node.web.browsers import publish_listing
 from tests.node.web.read_page import Page
 
 from passby.node.cli import run
@@ -16,7 +16,7 @@ NOTE = "Bo already has a reservation with you"
 
 
 def request(anna, bo, name):
-    lot = listed(anna, name=name)
+    lot = publish_listing(anna, name=name)
     bo.home.wait_for_offer(lot)
     trade = bo.home.post("/v1/trades", {"lot": lot})["id"]
     wait_for("the request", lambda: "Accept Bo’s request?" in anna.read(f"/trade/{trade}"))
@@ -24,12 +24,12 @@ def request(anna, bo, name):
 
 
 @pytest.fixture(scope="module")
-def strangers(both):
-    anna, bo = both
+def strangers(browser_pair):
+    anna, bo = browser_pair
     bo_key = bo.home.get("/v1/id")["author"]
     anna.home.post("/v1/vouches", {"author": bo_key, "stands": False})  # undo the invite's vouch
     assert anna.post(f"/trade/{request(anna, bo, 'Chairs')}/yes").status == 303
-    return both
+    return browser_pair
 
 
 @pytest.mark.parametrize("is_queued", [False, True])

@@ -7,8 +7,14 @@ from typing import Any, Final
 from zoneinfo import ZoneInfo
 
 import pytest
-from tests.node.web.browsers import Browser, words
-from tests.node.web.every_state import STORIES, do, listed, lot, trade
+from tests.node.web.browsers import Browser, page_text
+from tests.node.web.every_state import (
+    STORIES,
+    create_trades,
+    listing_body,
+    publish_listings,
+    take_step,
+)
 
 from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.lab.demo.local_cluster import wait_for
@@ -91,14 +97,14 @@ TRUE: Final = {
 
 
 @pytest.fixture(scope="module")
-def trades(both: tuple[Browser, Browser]) -> dict[str, str]:
+def trades(browser_pair: tuple[Browser, Browser]) -> dict[str, str]:
     """Create a trade for each of `STORIES` and an expired one. Return their IDs by listing name."""
-    anna, bo = (browser.home for browser in both)
+    anna, bo = (browser.home for browser in browser_pair)
     anna.post("/v1/settings", {"key": "place", "value": "Elderstraat 14"})
-    (clock,) = listed(anna, lot("Wecker"))
+    (clock,) = publish_listings(anna, listing_body("Wecker"))
     bo.wait_for_offer(clock)
     expiring = bo.post("/v1/trades", {"lot": clock, "respond_within_s": 1})["id"]
-    ids = dict(zip((story.name for story in STORIES), trade(anna, bo), strict=True))
+    ids = dict(zip((story.name for story in STORIES), create_trades(anna, bo), strict=True))
     anna.wait_for_state(expiring, "LAPSED")
     return ids | {"Wecker": expiring}
 
@@ -120,10 +126,10 @@ def _assert_claims(browser: Browser, trade_id: str, expected: str) -> None:
 
 @pytest.mark.parametrize("item", TRUE)
 def test_the_trade_page_and_trade_list_show_each_party_the_expected_text_in_each_state(
-    both: tuple[Browser, Browser], trades: dict[str, str], item: str
+    browser_pair: tuple[Browser, Browser], trades: dict[str, str], item: str
 ) -> None:
     status, *expected = TRUE[item]
-    for browser, claims in zip(both, expected, strict=True):
+    for browser, claims in zip(browser_pair, expected, strict=True):
         _assert_claims(browser, trades[item], claims)
         rows = _all_rows(browser)
         (row,) = re.findall(rf'href="/trade/{trades[item]}".*?</li>', rows, re.DOTALL)
@@ -143,9 +149,9 @@ def _all_rows(browser: Browser) -> str:
 
 
 def test_every_trade_has_a_conversation_with_a_message_box(
-    both: tuple[Browser, Browser], trades: dict[str, str]
+    browser_pair: tuple[Browser, Browser], trades: dict[str, str]
 ) -> None:
-    for browser, other in zip(both, ("Bo", "Anna"), strict=True):
+    for browser, other in zip(browser_pair, ("Bo", "Anna"), strict=True):
         rows = re.findall(
             rf'href="(/messages/\w+)">{other} <span class="about">(\w+)',
             browser.get("/messages").page,
@@ -153,27 +159,27 @@ def test_every_trade_has_a_conversation_with_a_message_box(
         paths = {item: path for path, item in rows}
         assert paths.keys() == trades.keys()
         declined = browser.get(paths["Besen"])
-        assert "declined the request" in words(declined)
+        assert "declined the request" in page_text(declined)
         assert f'action="{paths["Besen"]}"' in declined.page
-    anna, bo = both
+    anna, bo = browser_pair
     assert "Bo Zange , unread Requested" in anna.read("/messages")
     assert bo.post(paths["Besen"], text="Schade").status == 303
     wait_for("the message", lambda: "Schade" in anna.read(f"/trade/{trades['Besen']}"))
 
 
 def test_every_trade_state_has_a_status_label_even_in_json_from_an_older_node(
-    both: tuple[Browser, Browser], trades: dict[str, str]
+    browser_pair: tuple[Browser, Browser], trades: dict[str, str]
 ) -> None:
-    shown = both[0].home.get(f"/v1/trades/{trades['Hammer']}")
+    shown = browser_pair[0].home.get(f"/v1/trades/{trades['Hammer']}")
     del shown["view"]
     for state in TradeState:
         assert trade_view(shown | {"state": state}, shown["at_ms"], ZoneInfo("UTC")).status
 
 
 def test_my_trades_are_filtered_and_paged(
-    both: tuple[Browser, Browser], trades: dict[str, str]
+    browser_pair: tuple[Browser, Browser], trades: dict[str, str]
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
 
     def ids(browser: Browser, **query: str) -> list[str]:
         return re.findall(r'href="/trade/(\w+)"', _rows(browser, **query))
@@ -189,77 +195,77 @@ def test_my_trades_are_filtered_and_paged(
     assert (len(first), second[-1]) == (20, trades["Wecker"])
     assert sorted(first + second) == sorted(trades.values())
     assert 'href="/trades?side=buying&amp;page=2"' in _rows(bo, side="buying")
-    assert bo.get("/trades", page="9").goes_to == "/trades"
+    assert bo.get("/trades", page="9").location == "/trades"
     assert ids(bo, page="-1", side="x", state="y") == first
 
 
 def _new_trade(anna: Browser, bo: Browser, item: str, steps: str, **terms: Any) -> str:
-    (offer,) = listed(anna.home, lot(item, **terms))
+    (offer,) = publish_listings(anna.home, listing_body(item, **terms))
     bo.home.wait_for_offer(offer)
     shown = bo.home.get(f"/v1/lots/{offer}")
     seen = seen_in_lot(shown, 1, shown["at_ms"])
     trade_id = str(bo.home.post("/v1/trades", {"lot": offer, "seen": seen})["id"])
     anna.home.wait_for_trade(trade_id)
     for step in steps.split():
-        do(anna.home, bo.home, trade_id, step)
+        take_step(anna.home, bo.home, trade_id, step)
     return trade_id
 
 
 def test_a_request_that_is_accepted_at_a_lower_price_leads_to_the_new_trade(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     first = _new_trade(anna, bo, "Vase", "")
     assert bo.post("/price-offers", trade=first, price="1", back=f"/trade/{first}").status == 303
     _assert_claims(anna, first, "progress time reschedule decline")
     (accept,) = re.findall(r'action="(/price-offers/\w+/accept)"', anna.get(f"/trade/{first}").page)
     assert anna.post(accept).status == 303
-    second = wait_for("the new trade", lambda: bo.get(f"/trade/{first}").goes_to)
+    second = wait_for("the new trade", lambda: bo.get(f"/trade/{first}").location)
     wait_for("the acceptance", lambda: "Anna accepted at €1" in bo.read(second))
     assert first not in _all_rows(bo)
 
 
 def test_an_issue_puts_the_payment_on_hold_and_an_accepted_return_shows_a_return_code(
-    both: tuple[Browser, Browser],
+    browser_pair: tuple[Browser, Browser],
 ) -> None:
-    anna, bo = both
+    anna, bo = browser_pair
     trade_id = _new_trade(anna, bo, "Krug", "accept handover")
     bo.home.wait_for_state(trade_id, "IN_CUSTODY")
     bo.home.post(f"/v1/trades/{trade_id}/issue", {"problem": "damaged", "remedy": "return"})
-    for browser in both:
+    for browser in browser_pair:
         _assert_claims(browser, trade_id, "progress issue review")
     (row,) = re.findall(rf'href="/trade/{trade_id}".*?</li>', _rows(anna), re.DOTALL)
     assert "Issue reported · Your turn" in " ".join(re.sub(r"<[^>]+>", " ", row).split())
-    do(anna.home, bo.home, trade_id, "accept-issue")
+    take_step(anna.home, bo.home, trade_id, "accept-issue")
     _assert_claims(anna, trade_id, "progress return-code review")
     _assert_claims(bo, trade_id, "progress address return review")
 
 
-def test_a_collected_gift_shows_no_pickup_details(both: tuple[Browser, Browser]) -> None:
-    anna, bo = both
+def test_a_collected_gift_shows_no_pickup_details(browser_pair: tuple[Browser, Browser]) -> None:
+    anna, bo = browser_pair
     free = {"minor": 0, "per_amount": 1, "currency": "EUR"}
     trade_id = _new_trade(anna, bo, "Kiste", "accept collected", price=free)
-    for browser in both:
+    for browser in browser_pair:
         _assert_claims(browser, trade_id, "progress collected cancel")
 
 
-def test_a_deposit_is_among_the_terms_of_a_loan(both: tuple[Browser, Browser]) -> None:
-    trade_id = _new_trade(*both, "Bohrer", "accept", lent_s=86_400, deposit_minor=2000)
-    for browser in both:
+def test_a_deposit_is_among_the_terms_of_a_loan(browser_pair: tuple[Browser, Browser]) -> None:
+    trade_id = _new_trade(*browser_pair, "Bohrer", "accept", lent_s=86_400, deposit_minor=2000)
+    for browser in browser_pair:
         assert "€2 · 1 day · €20 deposit" in browser.read(f"/trade/{trade_id}")
         assert "deposit" in _claims(browser, trade_id)
 
 
 def test_an_accepted_trade_shows_as_awaiting_confirmation_while_the_buyer_is_offline(
-    both: tuple[Browser, Browser], trades: dict[str, str]
+    browser_pair: tuple[Browser, Browser], trades: dict[str, str]
 ) -> None:
     """This test must come last in the file, because it stops the shared buyer's node."""
-    anna, bo = both
+    anna, bo = browser_pair
     bo.home.stop()
-    do(anna.home, bo.home, trades["Zange"], "accept")
+    take_step(anna.home, bo.home, trades["Zange"], "accept")
     assert _claims(anna, trades["Zange"]) - {"address"} == {
         *("progress", "time", "reschedule", "cancel", "confirming")
     }
-    do(anna.home, bo.home, trades["Zange"], "cancel")
+    take_step(anna.home, bo.home, trades["Zange"], "cancel")
     anna.home.wait_for_state(trades["Zange"], "WITHDRAWN")
     assert _claims(anna, trades["Zange"]) == {"cancelled"}

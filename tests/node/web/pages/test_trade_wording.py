@@ -3,7 +3,7 @@
 from datetime import date, timedelta
 
 import pytest
-from tests.node.web.browsers import listed, seen
+from tests.node.web.browsers import publish_listing, wait_for_listing
 from tests.node.web.pages.test_messages_deletion import chats
 
 from passby.node.lab.demo.local_cluster import wait_for
@@ -16,27 +16,29 @@ def wait_for_text(person, path, text):
     wait_for(text, lambda: text in person.read(path))
 
 
-def test_the_prompt_to_accept_a_request_in_a_chat_shows_the_requested_pickup_day(both):
-    anna, bo = both
+def test_the_prompt_to_accept_a_request_in_a_chat_shows_the_requested_pickup_day(browser_pair):
+    anna, bo = browser_pair
     day = str(date.today() + timedelta(days=3))  # noqa: DTZ011 - the picker uses local dates
-    path = bo.post(f"{seen(bo, listed(anna, name='Drill'))}/ask", day=day).goes_to
+    path = bo.post(
+        f"{wait_for_listing(bo, publish_listing(anna, name='Drill'))}/ask", day=day
+    ).location
     wait_for_text(anna, path, "Requested pickup: ")
     when = anna.read(path).partition("Requested pickup: ")[2][:9]
     card = f"Accept Bo’s request? Requested pickup: {when}"
     assert card in anna.read("/messages", q="Drill")
 
 
-def test_a_buyer_who_asked_about_a_listing_is_notified_when_its_price_drops(both):
-    anna, bo = both
-    lot = listed(anna, name="Bookcase", price=PRICE)
-    assert bo.post(f"{seen(bo, lot)}/question", question="How tall?").status == 303
+def test_a_buyer_who_asked_about_a_listing_is_notified_when_its_price_drops(browser_pair):
+    anna, bo = browser_pair
+    lot = publish_listing(anna, name="Bookcase", price=PRICE)
+    assert bo.post(f"{wait_for_listing(bo, lot)}/question", question="How tall?").status == 303
     assert anna.home.run_command("listing", "edit", lot, "--price", "24EUR").returncode == 0
     wait_for_text(bo, "/notifications", "Price drop: “Bookcase” is now €24 (was €30).")
 
 
-def test_an_accepted_price_offer_is_labelled_as_accepted_on_every_page(both):
-    anna, bo = both
-    listing = seen(bo, listed(anna, name="Mirror", price=PRICE))
+def test_an_accepted_price_offer_is_labelled_as_accepted_on_every_page(browser_pair):
+    anna, bo = browser_pair
+    listing = wait_for_listing(bo, publish_listing(anna, name="Mirror", price=PRICE))
     assert bo.post(f"{listing}/ask", price="20").status == 303
     wait_for_text(anna, "/notifications", "Bo offered €20 for “Mirror”.")
     (offer,) = anna.home.get("/v1/price-offers")["offers"]
@@ -46,9 +48,9 @@ def test_an_accepted_price_offer_is_labelled_as_accepted_on_every_page(both):
     assert "sent you an offer" not in bo.read(f"/messages/{chats(bo)['Mirror']}")
 
 
-def test_a_request_for_a_reserved_item_cannot_be_rescheduled(both):
-    anna, bo = both
-    lot = listed(anna, name="Sledge")
+def test_a_request_for_a_reserved_item_cannot_be_rescheduled(browser_pair):
+    anna, bo = browser_pair
+    lot = publish_listing(anna, name="Sledge")
     bo.home.wait_for_offer(lot)
     first, second = (f"/trade/{bo.home.post('/v1/trades', {'lot': lot})['id']}" for _ in range(2))
     wait_for_text(anna, first, "Accept Bo’s request?")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import trio
 from tests.node.features.discovery.public.simulated_dht import SimulatedDht, SimulatedHome
-from tests.node.networks import MemoryMaker, eventually
+from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.node.features.discovery.public import area
@@ -52,16 +52,16 @@ async def test_searches_for_many_absent_partners_are_rate_limited(autojump_clock
 async def test_a_seller_looks_up_the_buyer_in_the_dht_only_between_accepting_and_connecting() -> (
     None
 ):
-    async with street(MemoryMaker()) as lane:
+    async with street(MemoryNetworkFactory()) as lane:
         seller, shared, buyer = [await lane.open(name) for name in ("ann", "ben", "cleo")]
         await shared.join(seller, buyer)
         lot = await seller.list()
         await eventually(lambda: buyer.has_lot(lot))
         trade = (await buyer.participant.trading.trade_service.propose(lot, 473)).id
-        await seller.sees(trade, TradeState.PROPOSED)
+        await seller.wait_for_trade(trade, TradeState.PROPOSED)
         assert missing_partners(seller.participant) == []
         await seller.participant.trading.trade_service.accept(trade)
-        await buyer.sees(trade, TradeState.CONFIRMED)
+        await buyer.wait_for_trade(trade, TradeState.CONFIRMED)
         await eventually(lambda: len(missing_partners(seller.participant)) == 1)
         assert missing_partners(seller.participant) == missing_partners(buyer.participant)
         assert missing_partners(shared.participant) == []

@@ -21,7 +21,7 @@ from tests.node.features.guest_hosting.acme_network import (
     ran_in_private_network,
 )
 from tests.node.web.browsers import CELL
-from tests.routers.lab import House, Namespace, lab, what_is_missing
+from tests.routers.lab import House, Namespace, lab, missing_requirement
 
 from passby.node.clock import machine_clock
 from passby.node.features.guest_hosting._tunnel.wire import host_name
@@ -80,8 +80,8 @@ class Community(NamedTuple):
 
 def ran_in_lab(request: pytest.FixtureRequest, folder: Path) -> bool:
     """Like `ran_in_private_network`, but skip the test if routers cannot be created."""
-    if os.geteuid() != 0 or what_is_missing():
-        pytest.skip(what_is_missing() or "only root can make routers")
+    if os.geteuid() != 0 or missing_requirement():
+        pytest.skip(missing_requirement() or "only root can make routers")
     return ran_in_private_network(request, folder)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from msgspec.structs import replace
-from tests.node.features.routes.travellers import story
+from tests.node.features.routes.travellers import simulated_test
 
 from passby.node.features.guest_hosting._tunnel.api import TunnelFeature, TunnelFrontFeature
 from passby.node.features.guest_hosting._tunnel.front import Decision, Policy, Registration
@@ -17,7 +17,7 @@ FRONT = Choice("front", "Ada", "market.example.org")
 TUNNEL = "https://abc.market.example.org"
 
 
-@story
+@simulated_test
 async def test_a_trusted_device_with_a_new_root_key_needs_approval_to_open_a_tunnel(
     operator, member
 ):
@@ -34,7 +34,7 @@ async def test_a_trusted_device_with_a_new_root_key_needs_approval_to_open_a_tun
     assert statuses() == [Status.REFUSED, Status.PENDING]
 
 
-@story
+@simulated_test
 async def test_turning_off_a_tunnel_revokes_the_sign_in_links_and_position_tokens_that_use_it(
     member, neighbour
 ):
@@ -55,7 +55,7 @@ async def test_turning_off_a_tunnel_revokes_the_sign_in_links_and_position_token
     assert (notice["link"], "Van" in str(notice)) == ("/road/tokens", True)
 
 
-@story
+@simulated_test
 async def test_a_tunnel_cannot_be_turned_on_while_the_web_app_is_off(member, neighbour):
     member.service.settings = replace(member.service.settings, page="off")
     tunnel = TunnelFeature(member.service)

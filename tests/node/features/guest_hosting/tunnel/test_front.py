@@ -20,7 +20,7 @@ from tests.node.features.guest_hosting.tunnel.community import (
     community,
     ran_in_lab,
 )
-from tests.node.web.own_certificate import write_certificate
+from tests.node.web.self_signed_certificate import write_certificate
 
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 from passby.protocol.errors import LocalError

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from tests.node.features.guest_hosting.conftest import Operator
-from tests.node.web.asking import ask
+from tests.node.web.http_client import http_request
 
 from passby.node.home.config import with_value
 from passby.node.lab.demo.local_cluster import wait_for
@@ -66,7 +66,7 @@ def test_guests_in_one_process_see_only_their_own_data_and_language(host):
 
     def load(name):
         headers = {"Cookie": guests[name].cookie, "Accept-Language": languages[name]}
-        return name, ask(guests[name].origin, paths[name], **headers).page
+        return name, http_request(guests[name].origin, paths[name], **headers).page
 
     with ThreadPoolExecutor(6) as pool:
         for name, page in pool.map(load, NAMES * 15):

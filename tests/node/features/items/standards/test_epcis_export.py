@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from hypothesis import given
 from tests.ledger.owners import Owner, give
-from tests.node.features.items.standards.epcis_form import check_document
-from tests.node.features.items.standards.lives import lives
+from tests.node.features.items.standards.epcis_rules import check_document
+from tests.node.features.items.standards.item_histories import item_histories
 from tests.node.features.items.standards.test_epcis_event_hash import WORKSHOP
 
 from passby.ledger.item_provenance import check, read_history
@@ -39,7 +39,7 @@ def events_of(*happened: tuple[ItemEventKind, int]) -> list[dict[str, Any]]:
     return events
 
 
-@given(lives())
+@given(item_histories())
 def test_an_item_history_round_trips_through_epcis(steps: list[LifeStep]) -> None:
     document = json.loads(json.dumps(epcis_document(steps, NOW_MS)))
     check_document(document)

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from tests.node.features.items.standards.lives import products
+from tests.node.features.items.standards.item_histories import products
 
 from passby.node.features.items.standards.digital_link import (
     WebLink,

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
-from tests.node.features.items.standards.lives import products
+from tests.node.features.items.standards.item_histories import products
 
 from passby.node.features.items.standards.credential_signatures import (
     canonical_json,

@@ -26,7 +26,7 @@ AWAIT_S: Final = 15
 """A generous timeout for terminal output, to allow for a busy machine."""
 
 
-class Program:
+class ApiClient:
     """An API client that confirms a trade action, sending the terms that it last saw."""
 
     def __init__(self, who: Browser, path: str, body: dict[str, Any], seen: Any) -> None:
@@ -40,7 +40,7 @@ class Program:
             return changed.message
         return ""
 
-    def __enter__(self) -> Program:
+    def __enter__(self) -> ApiClient:
         return self
 
     def __exit__(self, *_: object) -> None:

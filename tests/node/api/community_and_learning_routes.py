@@ -8,7 +8,9 @@ from typing import Any
 Ask = Callable[..., Any]
 
 
-def serve_and_flag(anna: Ask, bo: Ask, wait_for: Callable[[str, Callable[[], Any]], Any]) -> None:
+def call_community_routes(
+    anna: Ask, bo: Ask, wait_for: Callable[[str, Callable[[], Any]], Any]
+) -> None:
     """Call the routes to run and join a community node, and to report and take down an offer."""
     assert anna("GET /livez")["ok"]
     assert anna("GET /readyz")["neighbour"]
@@ -33,7 +35,7 @@ def serve_and_flag(anna: Ask, bo: Ask, wait_for: Callable[[str, Callable[[], Any
     assert told["author"] == served["author"]
 
 
-def learn_from_all(anna: Ask, bo: Ask) -> None:
+def call_learning_routes(anna: Ask, bo: Ask) -> None:
     """Train the first node's market models, and call the prediction routes on both nodes."""
     learned = anna("POST /v1/learned")
     assert learned["deeds"]

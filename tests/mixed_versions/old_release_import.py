@@ -23,7 +23,7 @@ _IMPORTS: Final = re.compile(r"^(\s*(?:from|import) )passby\b", re.MULTILINE)
 
 
 @contextmanager
-def former_imported(sources: Path, folder: Path) -> Iterator[None]:
+def old_release_imported(sources: Path, folder: Path) -> Iterator[None]:
     """Make the passby in `sources` importable as `passby_of_before` within the block.
 
     Args:
@@ -46,6 +46,6 @@ def former_imported(sources: Path, folder: Path) -> Iterator[None]:
             del sys.modules[name]
 
 
-def former(module: str) -> Any:
+def old_module(module: str) -> Any:
     """Return a module of the earlier release."""
     return import_module(f"{FORMER}.{module}")

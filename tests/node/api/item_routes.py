@@ -8,7 +8,7 @@ from typing import Any
 Ask = Callable[..., Any]
 
 
-def keep_things(anna: Ask, bo: Ask, wait_for: Callable[[str, Callable[[], Any]], Any]) -> None:
+def call_item_routes(anna: Ask, bo: Ask, wait_for: Callable[[str, Callable[[], Any]], Any]) -> None:
     """Call the inventory routes: add, edit and offer an item, and read its history from a peer."""
     product = {
         "name": "Coolant",

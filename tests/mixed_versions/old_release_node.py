@@ -17,14 +17,14 @@ from passby.node.api.client import Client
 from passby.node.home.data_directory import Home
 from passby.protocol.errors import LocalError
 
-CALLED_OFF: Final = "cancelled after acceptance"
+CANCELLED_FINDING: Final = "cancelled after acceptance"
 """The current version's finding for a cancelled trade, up to the comma."""
-AWAITED: Final = "entries that a trade names are not held"
+MISSING_ENTRIES_FINDING: Final = "entries that a trade names are not held"
 """The older version's finding for the same trade. It mistakes the cancellation's tag for an entry
 that has not arrived yet, and reports no fault."""
 
 
-class FormerNode:
+class OldReleaseNode:
     """A data directory and a daemon of an earlier release, run as a user would.
 
     Args:
@@ -42,7 +42,7 @@ class FormerNode:
         with self._clock_path.open("r+b") as file:
             self._ahead_ms = memoryview(mmap.mmap(file.fileno(), 8)).cast("q")
         path = folder / "home"
-        self._command = ("turned_node.py", self._clock_path, "--home", path)
+        self._command = ("offset_clock_node.py", self._clock_path, "--home", path)
         listen = ["--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns"]
         init = ["init", "--at", at, "--name", name, "--yes", "--json", *listen]
         self.phrase = str(json.loads(release.run(*self._command, *init).splitlines()[-1])["words"])
@@ -51,7 +51,7 @@ class FormerNode:
         self.client = Client(self.home, "passby up")
         self._pid: int | None = None
 
-    def turn(self, ahead_ms: int) -> None:
+    def set_clock_offset(self, ahead_ms: int) -> None:
         """Set how far the node's clock is ahead of the system clock."""
         self._ahead_ms[0] = ahead_ms
 
@@ -69,7 +69,7 @@ class FormerNode:
         finally:
             self._release.stop(self._pid, signal.SIGKILL)
 
-    def complaints(self) -> list[str]:
+    def logged_problems(self) -> list[str]:
         """Return the warnings and errors in the node's log."""
         lines = map(json.loads, self.home.log_path.read_text("utf-8").splitlines())
         return [line["event"] for line in lines if line["level"] != "info"]
@@ -98,7 +98,7 @@ class FormerNode:
                 await trio.sleep(0.05)
         return found
 
-    async def sees(self, trade: str, state: str) -> Any:
+    async def wait_for_trade(self, trade: str, state: str) -> Any:
         """Wait until the older daemon reports a trade in `state`, and return the trade."""
 
         def look() -> Any:

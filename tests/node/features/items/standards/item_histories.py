@@ -55,7 +55,7 @@ details: Final = st.builds(
 
 
 @st.composite
-def lives(draw: st.DrawFn) -> list[LifeStep]:
+def item_histories(draw: st.DrawFn) -> list[LifeStep]:
     """Draw the steps of a finished or unfinished history, some with details withheld."""
     salts = st.binary(min_size=16, max_size=16)
     kind = draw(st.sampled_from(sorted(BEGINNINGS)))

@@ -12,7 +12,7 @@ from typing import Any
 import trio
 from tests.crash.feeder import IDS
 from tests.crash.pipe import PipeNetwork
-from tests.ledger.authors import NOW_MS, Author, named
+from tests.ledger.authors import NOW_MS, Author, hash_of
 
 from passby.ledger.audit import audit
 from passby.ledger.ingest import SignatureCheck, admit
@@ -31,7 +31,7 @@ from passby.protocol.limits import RUN_MAX
 NETWORK = b"n" * 32
 MACHINE = "here"
 OWN = "own"
-STRANGER = SigningKey(named("nobody in these chains"))
+STRANGER = SigningKey(hash_of("nobody in these chains"))
 LONG = 3000
 """A payload size in bytes that is too large for one database page."""
 
@@ -138,7 +138,7 @@ def contents(reader: SqliteReader) -> dict[bytes, Any]:
     return found
 
 
-def but_erasures(held: dict[bytes, Any]) -> dict[bytes, Any]:
+def without_erasures(held: dict[bytes, Any]) -> dict[bytes, Any]:
     """Return `contents` without the erasure records, which no peer can restore."""
     return {author: said[:-1] for author, said in held.items()}
 
@@ -165,7 +165,7 @@ def findings(path: Path) -> list[str]:
         store.close()
 
 
-class Healing:
+class RepairedNode:
     """A node with a repaired ledger, which cannot append until its chain is re-synced."""
 
     def __init__(self, path: Path, own: bytes) -> None:
@@ -207,4 +207,4 @@ class Healing:
         self.writer.close()
 
 
-__all__ = ["Case", "DamagedError", "Healing", "contents", "findings"]
+__all__ = ["Case", "DamagedError", "RepairedNode", "contents", "findings"]

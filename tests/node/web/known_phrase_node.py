@@ -23,7 +23,7 @@ class Person(NamedTuple):
 
 
 @contextmanager
-def living(folder: Path, name: str, *module: str) -> Iterator[Person]:
+def running_node(folder: Path, name: str, *module: str) -> Iterator[Person]:
     """Run a node with a known recovery phrase. `module` is passed to `LocalNode.start`."""
     now_ms = time.time_ns() // 1_000_000
     node = LocalNode(folder / f"{name}-0", name, CELL, *free_ports(1), now_ms)

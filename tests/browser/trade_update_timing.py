@@ -1,6 +1,6 @@
 """Measure how soon a page shows what the other side of a trade has done.
 
-    python -m tests.browser.steps_seen --tries 100
+    python -m tests.browser.trade_update_timing --tries 100
 
 Two nodes trade, and both have the trade page open. Each try measures one step: how long it takes on
 the acting node, and how long until the other side's page shows it. The scenarios are one tab, two
@@ -20,7 +20,7 @@ from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
 from playwright.sync_api import Browser, Page, Route, sync_playwright
-from tests.browser.street import browsing, chromium, neighbours
+from tests.browser.street import chromium, connected_nodes, open_web_ui
 
 from passby.node.lab.demo.local_cluster import LocalNode
 
@@ -106,7 +106,7 @@ def measure(browser: Browser, homes: list[LocalNode], way: str, tries: int) -> i
     lot = anna_home.post("/v1/lots", {"lots": [eggs]})["results"][0]["id"]
     bo_home.wait_for_offer(lot)
     found: list[Try] = []
-    with browsing(browser, anna_home) as anna_page, browsing(browser, bo_home) as bo_page:
+    with open_web_ui(browser, anna_home) as anna_page, open_web_ui(browser, bo_home) as bo_page:
         anna, bo = Side(anna_home, anna_page, way), Side(bo_home, bo_page, way)
         while len(found) < tries:
             found += trade_steps(anna, bo, lot)
@@ -138,7 +138,7 @@ def main() -> int:
     with (
         TemporaryDirectory() as folder,
         sync_playwright() as playwright,
-        neighbours(Path(folder), "Anna", "Bo") as homes,
+        connected_nodes(Path(folder), "Anna", "Bo") as homes,
     ):
         browser = chromium(playwright)
         for way in said.way or WAYS:

@@ -12,7 +12,7 @@ Ask = Callable[..., Any]
 Wait = Callable[[str, Callable[[], Any]], Any]
 
 
-def show_documents(anna: Ask, bo: Ask) -> None:
+def call_document_routes(anna: Ask, bo: Ask) -> None:
     """Export an item in standard document formats, and import it on another node."""
     thing = anna("GET /v1/things")["things"][0]["id"]
     asked = anna("GET /v1/things/{id}/document", thing, query="?form=epcis&signed=1")
@@ -23,7 +23,7 @@ def show_documents(anna: Ask, bo: Ask) -> None:
     assert code["gtin"]
 
 
-def make_and_recall(anna: Ask, bo: Ask, wait_for: Wait) -> None:
+def call_maker_routes(anna: Ask, bo: Ask, wait_for: Wait) -> None:
     """Call the maker routes: issue serial numbers, recall a batch, reply, and offer refills."""
     product = {"name": "Heather honey", "batch": "H1"}
     mint = anna("POST /v1/mints", product=product, first="J1", last="J3")["id"]
@@ -80,7 +80,7 @@ def _replies(bo: Ask, notice: str) -> list[Any]:
     return replies
 
 
-def measure(anna: Ask, folder: Path, wait_for: Wait) -> None:
+def call_sensor_routes(anna: Ask, folder: Path, wait_for: Wait) -> None:
     """Add a file as a sensor source, link it to an item, and let a rule draft a request."""
     file = folder / "jar.json"
     file.write_text(json.dumps({"level": 12, "unit": "%"}) + "\n")

@@ -12,7 +12,7 @@ from passby.node.lab.simulate.memory_stream import MemoryStream
 from passby.protocol import direct_messages, sealed_box
 
 
-def every_byte_sent(monkeypatch: pytest.MonkeyPatch) -> bytearray:
+def capture_traffic(monkeypatch: pytest.MonkeyPatch) -> bytearray:
     """Return a buffer that collects everything sent from now on, including the plaintext."""
     data = bytearray()
 

@@ -1,6 +1,6 @@
 """Request port mappings with each supported protocol. Run this on a machine in the lab.
 
-Usage: python -m tests.routers.ask
+Usage: python -m tests.routers.request_port_mappings
 
 Prints JSON with, for each protocol: the external address and port, and those given to a second
 machine (192.168.1.3) for the same internal port. All mappings are released afterwards.

@@ -44,7 +44,7 @@ class Finding(Exception):  # noqa: N818  # the usual fuzzing term
 
 
 @dataclass
-class Tally:
+class FuzzStats:
     """The results of a fuzzing run."""
 
     runs: int = 0
@@ -53,22 +53,22 @@ class Tally:
 
 
 def fuzz(
-    target: Target, seed: int, goes_on: Callable[[Tally], bool], seeds: tuple[bytes, ...] = ()
-) -> Tally:
+    target: Target, seed: int, goes_on: Callable[[FuzzStats], bool], seeds: tuple[bytes, ...] = ()
+) -> FuzzStats:
     """Try mutated input while `goes_on` returns true.
 
     Raises:
         Finding: the parser raised something other than its declared refusal.
     """
     dice = random.Random(seed)  # seeded for reproducibility, not for security
-    tally = Tally(corpus=[*target.cases, *seeds])
+    tally = FuzzStats(corpus=[*target.cases, *seeds])
     for case in tally.corpus:
-        tally.answers.add(answer(target, case))
+        tally.answers.add(normalised_response(target, case))
     while goes_on(tally):
         case = dice.choice(tally.corpus)
         for _ in range(1 + int(dice.expovariate(0.7))):
-            case = changed(case, target, tally.corpus, dice)[: target.length_max]
-        said = answer(target, case)
+            case = mutate(case, target, tally.corpus, dice)[: target.length_max]
+        said = normalised_response(target, case)
         tally.runs += 1
         if said not in tally.answers:
             tally.answers.add(said)
@@ -79,13 +79,13 @@ def fuzz(
     return tally
 
 
-def for_s(seconds: float) -> Callable[[Tally], bool]:
+def time_limit(seconds: float) -> Callable[[FuzzStats], bool]:
     """Return a predicate that keeps the fuzzer running for this many seconds."""
     until_s = time.monotonic() + seconds
     return lambda tally: tally.runs % 16 != 0 or time.monotonic() < until_s
 
 
-def answer(target: Target, data: bytes) -> str:
+def normalised_response(target: Target, data: bytes) -> str:
     """Return the parser's response without the parts that vary between inputs."""
     try:
         value, said = attempt(target, data)
@@ -110,7 +110,7 @@ def _bare(said: str) -> str:
     return re.sub(r"[\"'“].*[\"'”]|\S*[0-9]\S*", "_", said, flags=re.DOTALL)[:80]
 
 
-def changed(case: bytes, target: Target, corpus: list[bytes], dice: random.Random) -> bytes:
+def mutate(case: bytes, target: Target, corpus: list[bytes], dice: random.Random) -> bytes:
     """Apply one random mutation."""
     if target.packed_at is not None and dice.random() < 0.6:
         return _repacked(case, target.packed_at, dice)

@@ -9,7 +9,7 @@ from hashlib import sha256
 from pathlib import Path
 
 import trio
-from tests.node.networks import Libp2pMaker, eventually
+from tests.node.networks import Libp2pNetworkFactory, eventually
 from tests.node.street import HOME, Household, street
 
 from passby.geo.cells import topic_cell
@@ -48,7 +48,7 @@ class Mallory:
         self.stream: Stream | None = None
         self._reader = FrameReader()
 
-    async def say(self, data: bytes) -> bool:
+    async def send(self, data: bytes) -> bool:
         """Send bytes on the sync stream, opening it if needed. Return False if it is closed."""
         try:
             if self.stream is None:
@@ -60,7 +60,7 @@ class Mallory:
             return False
         return True
 
-    async def hear(self, kind: FrameKind) -> Frame:
+    async def receive(self, kind: FrameKind) -> Frame:
         """Return the next message of the given kind, skipping others."""
         assert self.stream is not None
         with trio.fail_after(60):
@@ -80,7 +80,7 @@ class Mallory:
 
     async def names(self, author: bytes, seq: int, short_id: bytes = b"anything") -> None:
         """Open a sync session with the victim, and announce an author's chain head at `seq`."""
-        await self.say(HELLO + encode_message(Heads((NamedHead(author, seq, short_id),))) + LISTED)
+        await self.send(HELLO + encode_message(Heads((NamedHead(author, seq, short_id),))) + LISTED)
 
     async def hang_up(self) -> None:
         if self.stream is not None:
@@ -88,7 +88,7 @@ class Mallory:
             self.stream = None
 
 
-class Lane:
+class AttackNetwork:
     """The victim (Ann), an honest peer (Ben) and the attacker (Mallory), with state checks."""
 
     def __init__(self, ann: Household, ben: Household, mallory: Mallory) -> None:
@@ -103,7 +103,7 @@ class Lane:
         assert isinstance(network, Libp2pNetwork)
         return network._standing.score(self.mallory.network.peer_id, trio.current_time())
 
-    def forgive(self) -> None:
+    def reset_score(self) -> None:
         """Reset the attacker's peer score, so that the test can try more attacks."""
         network = self.ann.network
         assert isinstance(network, Libp2pNetwork)
@@ -112,7 +112,7 @@ class Lane:
     async def is_penalised(self) -> None:
         await eventually(lambda: self.score < 0)
 
-    async def lives_on(self) -> None:
+    async def assert_healthy(self) -> None:
         """Assert that new listings still propagate both ways between the two honest nodes."""
         for one, other in ((self.ann, self.ben), (self.ben, self.ann)):
             lot = await one.list()
@@ -135,9 +135,9 @@ def new_mallory(victim: PeerId, name: str = "mallory") -> Mallory:
 
 
 @asynccontextmanager
-async def lane(folder: Path) -> AsyncIterator[Lane]:
-    async with street(Libp2pMaker(), folder) as here:
-        ann, ben = await here.settle("ann", "ben")
+async def attack_network(folder: Path) -> AsyncIterator[AttackNetwork]:
+    async with street(Libp2pNetworkFactory(), folder) as here:
+        ann, ben = await here.start_connected("ann", "ben")
         await ann.vouch(ben)
         await ben.vouch(ann)
         mallory = new_mallory(ann.network.peer_id)
@@ -149,10 +149,10 @@ async def lane(folder: Path) -> AsyncIterator[Lane]:
         async with mallory.network.run():
             await mallory.network.subscribe(TOPIC)
             await mallory.network.connect(ann.address)
-            three = Lane(ann, ben, mallory)
-            await three.lives_on()
+            three = AttackNetwork(ann, ben, mallory)
+            await three.assert_healthy()
             yield three
-            await three.lives_on()
+            await three.assert_healthy()
             assert ann.participant.replication.synced_peers[ben.network.peer_id]
 
 

@@ -10,18 +10,18 @@ from urllib.parse import urlencode, urlsplit
 FORM: Final = {"Content-Type": "application/x-www-form-urlencoded"}
 
 
-class Answer(NamedTuple):
+class PageResponse(NamedTuple):
     """A response: its status, body, redirect target and cookie."""
 
     status: int
     page: str
-    goes_to: str
+    location: str
     cookie: str
 
 
-def ask(
+def http_request(
     origin: str, path: str, form: dict[str, str] | bytes | None = None, **headers: str
-) -> Answer:
+) -> PageResponse:
     """GET a page or POST a same-origin form. `headers` override the defaults."""
     sent = {"Accept-Language": "en"}
     if form is not None:
@@ -34,19 +34,21 @@ def ask(
         got = connection.getresponse()
         cookies = (got.headers.get_all("Set-Cookie") or [""])[-1]
         page = got.read().decode("utf-8", "replace")
-        return Answer(got.status, page, got.getheader("Location", ""), cookies.partition(";")[0])
+        return PageResponse(
+            got.status, page, got.getheader("Location", ""), cookies.partition(";")[0]
+        )
     finally:
         connection.close()
 
 
-def entered(link: str) -> tuple[str, str]:
+def open_sign_in_link(link: str) -> tuple[str, str]:
     """Open a sign-in link, and return the origin and the session cookie."""
     origin, _, key = link.partition("/enter/")
-    answer = ask(origin, f"/enter/{key}")
-    assert (answer.status, answer.goes_to) == (303, "/")
+    answer = http_request(origin, f"/enter/{key}")
+    assert (answer.status, answer.location) == (303, "/")
     return origin, answer.cookie
 
 
-def asked_again_at(answer: Answer) -> set[str]:
+def live_region_urls(answer: PageResponse) -> set[str]:
     """Return the URLs from which a page refreshes its live regions."""
     return set(re.findall(r'hx-get="([^"]+)" hx-select', answer.page)) - {"/state"}

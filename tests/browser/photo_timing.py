@@ -1,6 +1,6 @@
 """Measure the time from photo to offer, and the memory retained. Downloads the model.
 
-python -m tests.browser.photo_timed
+python -m tests.browser.photo_timing
 """
 
 from __future__ import annotations
@@ -12,14 +12,14 @@ from pathlib import Path
 import psutil
 from playwright.sync_api import sync_playwright
 from tests.browser.browser_photos import choose, wait_for_model
-from tests.browser.street import browsing, chromium, neighbours
+from tests.browser.street import chromium, connected_nodes, open_web_ui
 
 if __name__ == "__main__":
     with (
         tempfile.TemporaryDirectory() as folder,
         sync_playwright() as playwright,
-        neighbours(Path(folder), "Anna") as (anna,),
-        browsing(chromium(playwright), anna) as page,
+        connected_nodes(Path(folder), "Anna") as (anna,),
+        open_web_ui(chromium(playwright), anna) as page,
     ):
         anna.post("/v1/photo-model")
         wait_for_model(anna)
