@@ -466,19 +466,13 @@ class Messenger:
                 return
             status, receipt = await self.receive(framed)
             response = encode_status(status, receipt)
-            if status is Status.NOT_MINE and self.has_guests and self._is_loopback(stream.peer):
+            if status is Status.NOT_MINE and self._is_guest(stream.peer):
                 response = await self._delivery.pass_on(framed) or response
             await stream.send_all(response)
 
-    def _is_loopback(self, peer: PeerId) -> bool:
-        """Return whether a peer is connected only over IPv4 loopback, as a hosted guest node is.
-
-        A guest node has no other peers, so its messages have to be forwarded.
-        """
-        info = self._network.peers().get(peer)
-        return info is not None and all(
-            address.startswith("/ip4/127.") for address in info.addresses
-        )
+    def _is_guest(self, peer: PeerId) -> bool:
+        """Return whether a peer is a guest's node, which has no other peers to deliver to."""
+        return self.has_guests and peer in self._network.gate.capacity.guests
 
     async def receive(self, sealed: bytes) -> tuple[Status, bytes]:
         """Decrypt, validate and store an incoming message, from a peer or a mailbox.

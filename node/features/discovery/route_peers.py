@@ -17,7 +17,6 @@ from typing import Final
 import trio
 
 from passby.geo.cells import topics_around
-from passby.node.network import _peer_ips
 from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import PeerId
 from passby.node.network.subnets import ip_in
@@ -62,8 +61,10 @@ def unreplicated_cells(node: Participant, cells: Iterable[int]) -> set[int]:
 
 
 def _guests(node: Participant) -> set[PeerId]:
-    ips = _peer_ips.of_all(node.network.peers()) if node.messenger.has_guests else {}
-    return {peer for peer, ip in ips.items() if ip.is_loopback}
+    """Return the connected nodes of this node's guests."""
+    if not node.messenger.has_guests:
+        return set()
+    return node.network.connected_since().keys() & node.network.gate.capacity.guests
 
 
 class RoutePeerFinder:
@@ -85,8 +86,12 @@ class RoutePeerFinder:
         self._ask_limits = Buckets[PeerId](_ASKS_PER_S, _ASKS_BURST, _PEERS_METERED_MAX)
         self._dial_limit = Bucket(_DIALS_PER_S, _DIALS_BURST, trio.current_time())
         self._changed = trio.Event()
-        node.followed_chains.on_scope(lambda _scope: self._changed.set())
-        node.replication.on_introduced(lambda _peer, _author: self._changed.set())
+        node.followed_chains.on_scope(self._wake)
+        node.replication.on_introduced(self._wake)
+        node.network.gate.capacity.on_changed(self._wake)
+
+    def _wake(self, *_: object) -> None:
+        self._changed.set()
 
     async def run(self) -> None:
         """Search whenever the routes or the peers change, and at intervals, until cancelled."""

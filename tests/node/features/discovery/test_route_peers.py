@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 import trio
 from tests.node.networks import Libp2pNetworkFactory, eventually
@@ -75,16 +77,30 @@ async def test_a_host_finds_peers_along_the_routes_of_its_guest(monkeypatch):
         guest = await lane.open("guest", home=HAARLEM)
         await guest.join(host)
         finder = RoutePeerFinder(host.participant)
-        # Any peer on loopback counts as a guest. Here all peers are, so set the guest explicitly.
-        monkeypatch.setattr(
-            "passby.node.features.discovery.route_peers._guests",
-            lambda _node: {guest.network.peer_id},
-        )
+        host.participant.messenger.has_guests = True
+        host.network.gate.capacity.update(guests=frozenset({guest.network.peer_id}))
         lane.nursery.start_soon(finder.run)
         lot = await seller.list()
         guest.participant.followed_chains.travel([topic_cell(ARNHEM)])
         await eventually(lambda: guest.has_lot(lot))
         assert list(guest.network.peers()) == [host.network.peer_id]
+
+
+async def test_a_host_does_not_take_a_peer_on_loopback_for_a_guest():
+    """Behind a reverse proxy, strangers connect from the loopback address too."""
+    async with street(Libp2pNetworkFactory()) as lane:
+        host, guest, stranger = [await lane.open(name) for name in ("host", "guest", "stranger")]
+        host.participant.messenger.has_guests = True
+        host.network.gate.capacity.update(guests=frozenset({guest.network.peer_id}))
+        for peer, destination in ((guest, ARNHEM), (stranger, BERLIN)):
+            await peer.join(host)
+            peer.participant.followed_chains.travel([topic_cell(destination)])
+            cells_of = partial(host.participant.replication.cells_of, peer.network.peer_id)
+            await eventually(lambda cells_of=cells_of, to=destination: topic_cell(to) in cells_of())
+        finder = RoutePeerFinder(host.participant)
+        lane.nursery.start_soon(finder.run)
+        await eventually(lambda: topic_cell(ARNHEM) in finder.uncovered())
+        assert topic_cell(BERLIN) not in finder.uncovered()
 
 
 async def test_the_search_for_peers_along_a_route_stops_after_a_few_requests_if_there_are_none():

@@ -56,6 +56,7 @@ async def test_a_host_connects_to_the_seller_on_whose_offer_its_guest_bids():
         await eventually(lambda: guest.has_lot(lot))
         assert seller.network.peer_id not in host.network.peers()
         host.participant.messenger.has_guests = True
+        host.network.gate.capacity.update(guests=frozenset({guest.network.peer_id}))
         lane.nursery.start_soon(RouteSellerFinder(host.participant).run)
         guest.participant.trading.quotes.bid(
             guest.participant.chains.reader.record(lot), None, 1, None, None
