@@ -286,14 +286,26 @@ class MailboxServer:
         await stream.send_all(encode_uvarint(len(response)) + response)
         return is_admitted
 
+    async def _starts_fetching(self, stream: Stream) -> bool:
+        """Return whether the device asks for its mail. One that only registers closes the stream.
+
+        That is no error, and must not end the fetch that the device runs on another stream.
+        """
+        try:
+            await self._read(stream, 0)
+        except RemoteError as error:
+            if error.penalty:
+                raise
+            return False
+        return True
+
     async def _deliver_all(self, stream: Stream, owner: bytes) -> None:
         """Deliver stored and new messages to the device `owner` for as long as it is connected.
 
         Also ends if the device opens a newer stream, or if `turn_away` closes this one.
         """
-        # A device that only registers closes the stream here, and must not end its own fetch.
-        await self._read(stream, 0)
-        if not self._may_fetch(owner):  # turned away in the meantime
+        # The device may have been turned away while it was starting to fetch.
+        if not await self._starts_fetching(stream) or not self._may_fetch(owner):
             return
         if (old_scope := self._fetching.get(owner)) is not None:
             old_scope.cancel()

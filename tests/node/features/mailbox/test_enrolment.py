@@ -34,6 +34,17 @@ async def test_joining_a_community_makes_its_node_the_members_mailbox_but_not_a_
 
 
 @simulated_test
+async def test_registering_with_a_mailbox_is_not_logged_as_a_rejected_stream(
+    world, ann, ben, setup, caplog
+):
+    caplog.set_level("INFO")
+    async with online_session(ann) as node:
+        await node.mailbox_client.use(world.hub.node.network.peer_id)
+        await trio.sleep(1)
+    assert not [line for line in caplog.messages if "truncated" in line]
+
+
+@simulated_test
 async def test_opting_out_of_a_mailbox_survives_a_restart(world, ann, ben, setup):
     async with online_session(ann) as node:
         await node.mailbox_client.leave()
