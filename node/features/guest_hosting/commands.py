@@ -198,6 +198,8 @@ def _status(session: Session) -> dict[str, Any]:
         "on": config.guests != "off",
         "address": None if config.guests == "off" else config.guests,
         "link": guests_origin(config),
+        "open": config.guests_open,
+        "board": config.guests_board,
         "running": guests.launcher() is not None,
         "guests": len(pids),
         "guests_max": _capacity.guests_max(guests),
@@ -270,6 +272,8 @@ def _status_lines(session: Session, state: dict[str, Any]) -> list[str]:
                     ),
                 ),
                 ("guest address", clean(link)),
+                ("sign-up", _("open to anyone") if state["open"] else _("by invitation only")),
+                ("public board", _("shown") if state["board"] else _("not shown")),
                 (
                     "memory",
                     _(

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import errno
+import json
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from tests.node.web.browsers import CELL
 from tests.node.web.self_signed_certificate import write_certificate
+from tests.shell import run_passby
 
 from passby.node.features.guest_hosting import https_diagnosis
 from passby.node.features.guest_hosting.acme_order import Cause, OrderError, order_certificate
@@ -130,3 +132,20 @@ def test_the_https_form_of_an_invite_works_as_an_invite_and_as_a_setting() -> No
     assert Invite.parse(url) == invite
     config = first_config({"name": "Bo", "cell": CELL, "bootstrap": [url]})
     assert config.bootstrap == (invite.link(),)
+
+
+@pytest.mark.parametrize(
+    ("flags", "is_on", "sign_up", "board"),
+    [
+        (("--open", "--board"), True, "open to anyone", "shown"),
+        ((), False, "by invitation only", "not shown"),
+    ],
+)
+def test_turning_hosting_on_confirms_the_sign_up_and_board_options(
+    home, flags, is_on, sign_up, board
+):
+    host = ("--home", str(home.path), "community", "host")
+    lines = [" ".join(line.split()) for line in run_passby(*host, "on", *flags).stdout.splitlines()]
+    assert {f"sign-up {sign_up}", f"public board {board}"} <= set(lines)
+    status = json.loads(run_passby(*host, "status", "--json").stdout)
+    assert (status["open"], status["board"]) == (is_on, is_on)
