@@ -10,7 +10,7 @@ from passby.node.home._private_trades import StoredOpening
 from passby.node.messages._deletions import Deletions
 from passby.node.messages.message_filter import TALK_ABOUT_MAX
 from passby.node.messages.messenger import Messenger
-from passby.node.storage._parties import party_of, revoked_at_ms, set_up_at_ms
+from passby.node.storage._parties import is_after_revocation, party_of, set_up_at_ms
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import parties_of
 from passby.node.trust._block_history import BlockHistory
@@ -104,12 +104,11 @@ class CopyInbox:
 
     def _is_in_time(self, message: Message) -> bool:
         """Return whether an event is dated after its proposal, and before any revocation."""
-        now_ms, revoked_ms = self._clock(), revoked_at_ms(self._chains, message.author)
-        latest_ms = now_ms if revoked_ms is None else min(now_ms, revoked_ms)
         proposal = self._chains.reader.record(message.about)
         return (
             proposal is not None
-            and proposal.entry.at_ms - _SKEW_MS <= message.at_ms <= latest_ms + _SKEW_MS
+            and proposal.entry.at_ms - _SKEW_MS <= message.at_ms <= self._clock() + _SKEW_MS
+            and not is_after_revocation(self._chains, message.author, message.at_ms)
         )
 
     def _show(self, message: Message, party: bytes) -> None:

@@ -16,7 +16,8 @@ may send it:
               any entry                 another of the user's devices
 
 Blocked authors are always refused. Frozen authors cannot send a BID, quote for our request or
-proposal, or chat about a listing.
+proposal, or chat about a listing. A revoked device's messages are accepted only if they are dated
+before the revocation, because those may have been waiting in a mailbox.
 
 The entry that a message refers to may not have arrived by sync yet. The response is then NOT_NOW,
 and the sender retries. After REFUSED, the sender gives up.
@@ -32,6 +33,7 @@ from typing import Final
 from passby.node.messages import _inheritance
 from passby.node.messages.message_store import MessageStore, is_trade_record
 from passby.node.messages.retention_limits import TALK_FOR_S
+from passby.node.storage import _parties
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import fold_of, parties_of, speaks_for
 from passby.protocol.direct_messages import Message, MessageKind, Quote, Status
@@ -104,7 +106,8 @@ class MessageFilter:
         is_ours = _inheritance.receives_for(self._chains, own_author, message.to)
         if not is_ours or author == own_author or self._is_blocked(author):
             return Status.REFUSED
-        if message.at_ms < now_ms - TALK_FOR_S * 1000:
+        is_expired = message.at_ms < now_ms - TALK_FOR_S * 1000
+        if is_expired or _parties.is_after_revocation(self._chains, author, message.at_ms):
             return Status.REFUSED
         if message.at_ms > now_ms + FUTURE_MAX_S * 1000:
             return Status.NOT_NOW

@@ -349,8 +349,8 @@ class Messenger:
         Within `sending_once`, a repeated call returns the stored message instead of a new one.
 
         Raises:
-            RefusedError: the device has published no encryption key, or too many messages are
-                undelivered.
+            RefusedError: this device is revoked, the recipient has published no encryption key, or
+                too many messages are undelivered.
             UsageError: the message is invalid, for example too long.
         """
         if (receipt := derived_receipt(self._box, to)) is not None:
@@ -358,17 +358,7 @@ class Messenger:
             for stored in self._store:
                 if stored.message.to == to and stored.message.receipt in receipts:
                     return stored.message
-        if self._encryption.key_of(to) is None and not self._awaits_chain(to):
-            raise RefusedError(
-                _(
-                    "Can't encrypt the message because {to} hasn't published an encryption key.",
-                    to=to.hex()[:12],
-                )
-            )
-        if sum(stored.state == "waiting" for stored in self._store) >= TALK_WAITING_MAX:
-            raise RefusedError(
-                "Too many messages are queued for neighbours who are offline.", "Try again later."
-            )
+        self._check_can_send(to)
         if isinstance(body, Enquiry) and self._may_lack_our_chain(to, about):
             body = msgspec.structs.replace(body, reply_key=self._box.public)
         receipt = _refusal_proof.marked(receipt or self._chains.draw(RECEIPT_BYTES))
@@ -378,7 +368,7 @@ class Messenger:
             now_ms = self.trade_events.next_time_ms(about, now_ms)
         try:
             message = compose(self._key, to, now_ms, receipt, kind, about, body)
-            if isinstance(body, MessageText | Bid) and body.reply_key and not self._has_met(to):
+            if isinstance(body, MessageText | Bid) and body.reply_key and not self._knows_us(to):
                 room = _introduction.room_in(message)
                 entries = _introduction.first_entries(self._chains.reader, self._key.public, room)
                 body = msgspec.structs.replace(body, first_entries=entries)
@@ -402,6 +392,24 @@ class Messenger:
         self.look()
         return message
 
+    def _check_can_send(self, to: bytes) -> None:
+        if self._is_revoked:
+            raise RefusedError(
+                _("This device has been removed from your account, so it can't send messages."),
+                _("Continue on your new device or server."),
+            )
+        if self._encryption.key_of(to) is None and not self._awaits_chain(to):
+            raise RefusedError(
+                _(
+                    "Can't encrypt the message because {to} hasn't published an encryption key.",
+                    to=to.hex()[:12],
+                )
+            )
+        if sum(stored.state == "waiting" for stored in self._store) >= TALK_WAITING_MAX:
+            raise RefusedError(
+                "Too many messages are queued for neighbours who are offline.", "Try again later."
+            )
+
     def _may_lack_our_chain(self, recipient: bytes, about: bytes) -> bool:
         """Return whether a message is about the listing of a recipient who is not connected.
 
@@ -417,10 +425,18 @@ class Messenger:
 
     def _awaits_chain(self, author: bytes) -> bool:
         """Return whether `author` has messaged us but its first ledger entry has not arrived."""
-        return self._chains.reader.record_at(author, 1) is None and self._has_met(author)
+        return self._chains.reader.record_at(author, 1) is None and any(
+            stored.message.author == author for stored in self._store
+        )
 
-    def _has_met(self, author: bytes) -> bool:
-        return any(stored.message.author == author for stored in self._store)
+    def _knows_us(self, author: bytes) -> bool:
+        """Return whether `author` has written to this device, not just to one that it replaces."""
+        ends = author, self._chains.author
+        return any((stored.message.author, stored.message.to) == ends for stored in self._store)
+
+    @property
+    def _is_revoked(self) -> bool:
+        return self._chains.author in self._chains.sealed
 
     def take_back(self, kind: MessageKind, about: bytes) -> None:
         """Withdraw undelivered outgoing messages of type `kind` about the listing or trade `about`.
@@ -489,6 +505,8 @@ class Messenger:
         message = await self._own_prekeys.open(sealed, self._box) or self._open_inherited(sealed)
         if message is None:
             return Status.NOT_MINE, b""
+        if self._is_revoked:
+            return Status.NOT_NOW, b""  # a final status would end the delivery to our successor
         if message.kind is MessageKind.PHOTO:
             status = await self._others.receive_photo(
                 message, self._accept_with_context, self._load_context

@@ -10,6 +10,7 @@ from collections.abc import Collection
 from passby.node.storage.chains import Chains
 from passby.protocol.entry import Record
 from passby.protocol.entry_types import EntryType
+from passby.protocol.limits import FUTURE_MAX_S
 from passby.protocol.trade import Trade
 
 
@@ -75,6 +76,12 @@ def revoked_at_ms(chains: Chains, device: bytes) -> int | None:
         return None
     devices = chains.reader.devices(chains.reader.person_of(device))
     return next((other.seal.at_ms for other in devices if other.key == device and other.seal), None)
+
+
+def is_after_revocation(chains: Chains, device: bytes, at_ms: int) -> bool:
+    """Return whether a message is dated after its device's revocation, allowing for clock skew."""
+    revoked_ms = revoked_at_ms(chains, device)
+    return revoked_ms is not None and at_ms > revoked_ms + FUTURE_MAX_S * 1000
 
 
 def is_confirmed_after_revocation(chains: Chains, trade: Trade) -> bool:

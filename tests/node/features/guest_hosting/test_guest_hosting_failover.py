@@ -16,11 +16,14 @@ from passby.node._community import Community, Hosted
 from passby.node.features.guest_hosting import _capacity, offsite_backups, signup
 from passby.node.features.guest_hosting._failover import files, recovery
 from passby.node.features.guest_hosting.guest_store import Guests
+from passby.node.features.mailbox._deposit import envelope
 from passby.node.features.mailbox.server import MailboxServer
 from passby.node.home.backup import Backup
 from passby.node.messages._peer_prekeys import PeerPrekeys
 from passby.node.pictures.peer_transfer import SHRUNK
+from passby.node.storage.trade_queries import readers_for
 from passby.protocol.backup_messages import KeepBackup
+from passby.protocol.direct_messages import RECEIPT_BYTES, MessageKind, MessageText, Status, compose
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.keys import Certificate
 from passby.protocol.picture import SKETCH_BYTES
@@ -117,6 +120,64 @@ async def test_a_guests_old_node_signs_nothing_after_the_guest_has_moved_to_anot
     ben.write(ina, lot, "To her old device")
     await trio.sleep(60)
     assert received_texts(moved, lot) == ["To her old device"]
+
+
+async def buyer_moves_and_the_old_host_returns(town):
+    """Return Ina's old and new nodes, and Ben, who has answered her question about his listing."""
+    elm, oak = await town.community("Elm", "Oak")
+    ina, ben = await town.guest("Ina", elm), await town.member("Ben", oak.link)
+    lot = await publish(ben.node)
+    await trio.sleep(30)
+    ina.write(ben, lot, "Before the move")
+    await trio.sleep(30)
+    ben.write(ina, lot, "Answer")
+    await trio.sleep(90)
+    await ina.crash()
+    await elm.crash()
+    moved = await town.guest("Ina", oak, replaces=ina)
+    await trio.sleep(120)
+    await elm.start()
+    await ina.start()
+    await trio.sleep(60)
+    return ina, moved, ben, lot
+
+
+@simulated_test
+async def test_a_guests_old_node_neither_sends_nor_stores_messages_after_the_move(town):
+    ina, moved, ben, lot = await buyer_moves_and_the_old_host_returns(town)
+    with pytest.raises(RefusedError, match="removed from your account"):
+        ina.write(ben, lot, "From an old bookmark")
+    ben.write(ina, lot, "My address")
+    (*_, stored) = ben.node.messenger.about(lot)
+    sealed = envelope(stored.message, ina.node.identity.box.public, ben.node.identity.key)
+    assert (await ina.node.messenger.receive(sealed))[0] is Status.NOT_NOW
+    await trio.sleep(60)
+    assert received_texts(ina, lot) == ["Answer"]
+    assert received_texts(moved, lot) == ["Answer", "My address"]
+
+
+@simulated_test
+async def test_a_revoked_devices_message_is_accepted_only_if_it_predates_the_revocation(town):
+    ina, _moved, ben, lot = await buyer_moves_and_the_old_host_returns(town)
+    for age_ms, status in ((0, Status.REFUSED), (360_000, Status.TAKEN)):
+        key, text = ina.node.identity.key, MessageText(f"{age_ms} ms old")
+        at_ms = town.clock() - age_ms
+        message = compose(key, ben.device, at_ms, bytes(RECEIPT_BYTES), MessageKind.SAY, lot, text)
+        sealed = envelope(message, ben.node.identity.box.public, key)
+        assert (await ben.node.messenger.receive(sealed))[0] is status
+
+
+@simulated_test
+async def test_a_moved_guest_continues_a_chat_under_her_name_with_a_seller_who_lacks_her_chain(
+    town,
+):
+    ina, moved, ben, lot = await buyer_moves_and_the_old_host_returns(town)
+    assert not ben.node.chains.head_seq(moved.device)
+    moved.write(ben, lot, "After the move")
+    await trio.sleep(30)
+    assert ben.node.names.of(moved.device) == "Ina"
+    assert len((await ben.api.get("/v1/threads"))["threads"]) == 1
+    assert readers_for(ben.node.chains, ina.device) == [moved.device]
 
 
 @pytest.mark.parametrize("evidence", ["a visit", "a member"])
