@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from contextlib import suppress
 from functools import partial
+from typing import Final
 
 import trio
 
@@ -17,6 +19,9 @@ from passby.protocol.discovery_messages import peer_id_of
 from passby.protocol.errors import LocalError
 from passby.protocol.keys import SigningKey
 
+_RESCAN_S: Final = 30
+"""Seconds between scans while a guest's key is unreadable. A repair does not change the folder."""
+
 
 class GuestPeersFeature(NodeFeature):
     def __init__(self, node: Service) -> None:
@@ -26,18 +31,21 @@ class GuestPeersFeature(NodeFeature):
 
 
 async def track_guest_peers(guests: Guests, gate: Gate) -> None:
-    """Update the gate whenever a guest's directory appears or disappears, until cancelled."""
-    seen = None
+    """Update the gate whenever a guest is added, removed or repaired, until cancelled."""
+    seen, rescan_s = None, math.inf
     while True:
-        if (version := folder_version(guests)) != seen:
-            gate.capacity.update(guests=await trio.to_thread.run_sync(_peer_ids, guests))
+        if (version := folder_version(guests)) != seen or trio.current_time() >= rescan_s:
+            names = guests.names()
+            peers = await trio.to_thread.run_sync(_peer_ids, guests, names)
+            gate.capacity.update(guests=peers)
             seen = version
+            rescan_s = trio.current_time() + _RESCAN_S if len(peers) < len(names) else math.inf
         await trio.sleep(HOST_LOOK_S)
 
 
-def _peer_ids(guests: Guests) -> frozenset[str]:
+def _peer_ids(guests: Guests, names: list[str]) -> frozenset[str]:
     peers = set[str]()
-    for name in guests.names():
+    for name in names:
         with suppress(LocalError):  # a damaged data directory has no running node
             peers.add(peer_id_of(SigningKey(guests.home(name).transport_seed).public))
     return frozenset(peers)
