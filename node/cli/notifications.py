@@ -154,7 +154,7 @@ def notify_test(session: Session) -> int:
     """Send a test notification. The exit code is 1 if it fails."""
     results = admin_endpoints.send_test_notification(session)["told"]
     lines = [
-        f"{result['way']}: {clean(result['fault']) if result['fault'] else _('told')}"
+        f"{result['way']}: {clean(result['fault']) if result['fault'] else _('sent')}"
         for result in results
     ] or [_("Notifications are off. Turn them on with `passby config notify on`.")]
     session.out({"told": results}, lambda: lines)

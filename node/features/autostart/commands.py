@@ -35,6 +35,7 @@ from passby.protocol.i18n import gettext as _
 
 MANAGER_WITHIN_S: Final = 30
 """Timeout in seconds for `systemctl`, which blocks until the node is ready or has stopped."""
+_SYSTEM_UNIT: Final = Path("/etc/systemd/system/passby.service")
 
 
 @command(
@@ -98,14 +99,11 @@ def start_with_computer(session: Session) -> bool:
 
 
 def has_unit(session: Session) -> bool:
-    """Return whether passby has installed a systemd unit or launchd agent for this node.
-
-    On Linux, this is true for the system-wide node's data directory without checking for a unit
-    file.
-    """
+    """Return whether passby has installed a systemd unit or launchd agent for this node."""
     if _is_mac():
         return LaunchAgent(session.home).path.exists()
-    return session.home.path == SYSTEM_HOME or _lingering.user_unit_path(session.home.path).exists()
+    path = session.home.path
+    return (_SYSTEM_UNIT if path == SYSTEM_HOME else _lingering.user_unit_path(path)).exists()
 
 
 def _is_mac() -> bool:
@@ -177,7 +175,7 @@ def _manage_system_unit(session: Session, action: str) -> None:
                 ),
                 "Install passby system-wide, from the Debian package or under /opt.",
             )
-    _manage_unit(session, action, Path("/etc/systemd/system/passby.service"), text, ())
+    _manage_unit(session, action, _SYSTEM_UNIT, text, ())
 
 
 def _manage_unit(
@@ -255,12 +253,14 @@ def _run_systemctl(session: Session, scope_flags: tuple[str, ...], *args: str) -
     try:
         process = _systemctl(*scope_flags, *args)
     except (OSError, subprocess.TimeoutExpired) as error:
-        raise _no_systemd_error(session, str(error)) from None
+        raise _no_systemd_error(session, scope_flags, str(error)) from None
     if process.returncode != 0:
         error_lines = process.stderr.strip().splitlines()
         if args == ("show-environment",):
             raise _no_systemd_error(
-                session, error_lines[-1] if error_lines else _("no response from systemd")
+                session,
+                scope_flags,
+                error_lines[-1] if error_lines else _("no response from systemd"),
             )
         reason = error_lines[-1] if error_lines else process.returncode
         raise LocalError(
@@ -303,7 +303,12 @@ def _systemctl(*args: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def _no_systemd_error(session: Session, reason: str) -> LocalError:
+def _no_systemd_error(session: Session, scope_flags: tuple[str, ...], reason: str) -> LocalError:
+    if not scope_flags:
+        return LocalError(
+            _("systemd is not available: {why}.", why=reason),
+            _("Start your node manually: {start}", start=f"sudo passby --home {SYSTEM_HOME} up"),
+        )
     return LocalError(
         _("No systemd user instance is available: {why}.", why=reason),
         _(

@@ -28,6 +28,7 @@ from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from passby.node.features.guest_hosting.guest_store import Guests
+    from passby.node.features.guest_hosting.limits import MachineResources
 
 host_command = CommandGroup(
     "host", help="Host nodes for neighbours who don't have a computer of their own."
@@ -312,18 +313,25 @@ def host_add(session: Session, *, name: tuple[str, ...], anyway: bool) -> None:
     """
     from passby.node.features.guest_hosting.guest_admin import sign_in_path
     from passby.node.features.guest_hosting.guest_store import normalise_name
-    from passby.node.features.guest_hosting.limits import check_load, check_space, room_at
+    from passby.node.features.guest_hosting.limits import check_space, room_at
 
     guest_name, guests = normalise_name(" ".join(name)), _guests(session)
     origin = _base(session)
     if guest_name in guests.names():
         link = f"{origin}{sign_in_path(guests, guest_name, session.line('up'))}"
+        session.note(
+            _(
+                "{name} is already a guest, so this link signs in to their account and is valid"
+                " for ten minutes. To invite someone else, choose another name.",
+                name=guest_name,
+            )
+        )
     else:
         try:
             resources = room_at(session.home.path)
             check_space(resources)
             if not anyway and not guests.has_been_here(guest_name):
-                check_load(resources)
+                _check_load(resources)
             link = f"{origin}/begin/{guests.invite(guest_name, formatting.now_ms())}"
         except RefusedError:
             if not (link := _link_elsewhere(session, guest_name)):
@@ -362,6 +370,15 @@ def host_add(session: Session, *, name: tuple[str, ...], anyway: bool) -> None:
             name=guest_name,
         )
     )
+
+
+def _check_load(resources: MachineResources) -> None:
+    from passby.node.features.guest_hosting.limits import check_load
+
+    try:
+        check_load(resources)
+    except RefusedError as error:
+        raise RefusedError(error.message, _("Try again later, or add --anyway.")) from None
 
 
 def _link_elsewhere(session: Session, name: str) -> str:

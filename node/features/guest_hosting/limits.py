@@ -154,8 +154,7 @@ def check_load(room: MachineResources) -> None:
     # The load average covers the whole machine, even inside a container.
     if room.load >= LOAD_MAX * max((os.cpu_count() or 1) / 2, 1):
         raise RefusedError(
-            _("This server is too busy to host another guest right now."),
-            _("Try again later, or add --anyway."),
+            _("This server is too busy to host another guest right now."), _("Try again later.")
         )
 
 

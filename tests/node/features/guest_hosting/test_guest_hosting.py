@@ -17,6 +17,7 @@ from tests.node.test_node_strangers import online
 from tests.node.web.browsers import CELL, Browser, wait_for_listing
 from tests.node.web.http_client import http_request
 from tests.node.web.pages.test_chat_photos import camera_photo
+from tests.shell import run_passby
 
 from passby.node.api.client import Client
 from passby.node.clock import machine_clock
@@ -77,7 +78,9 @@ def test_a_session_opens_only_its_own_guests_pages(ada: Operator) -> None:
     # A form without a valid token does not reach his node.
     assert http_request(ben.origin, f"/enter/{name.removeprefix('passby-')}-x", {}).status == 401
     # Two guests share a browser: the one who signed in last is shown.
-    way_back = ada.command("add", "Ben")["link"].removeprefix(ben.origin)
+    added_again = run_passby("--home", str(ada.home.path), "community", "host", "add", "Ben")
+    assert "Ben is already a guest" in added_again.stderr
+    way_back = added_again.stdout.strip().removeprefix(ben.origin)
     both = http_request(ben.origin, way_back, Cookie=eva.cookie)
     assert both.status == 303
     assert "Ben" in http_request(ben.origin, "/node", Cookie=f"{eva.cookie}; {ben.cookie}").page

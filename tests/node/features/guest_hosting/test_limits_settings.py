@@ -90,8 +90,9 @@ def test_a_full_or_overloaded_host_accepts_no_more_guests(tmp_path: Path) -> Non
     fine = MachineResources(load=4.9, memory=200 * 2**20, disk=2**30)
     check_load(fine)
     check_space(fine)
-    with pytest.raises(RefusedError, match="too busy"):
+    with pytest.raises(RefusedError, match="too busy") as refusal:
         check_load(fine._replace(load=5.0 * os.cpu_count()))
+    assert "--anyway" not in refusal.value.hint  # visitors read this on the sign-up page
     for short in (fine._replace(memory=200 * 2**20 - 1), fine._replace(disk=2**30 - 1)):
         with pytest.raises(RefusedError, match="for another guest"):
             check_space(short)
