@@ -62,7 +62,7 @@ async def test_random_bytes_on_the_gossip_stream_do_not_crash_the_node() -> None
             await here.assert_healthy()
 
 
-async def test_an_invalid_key_is_penalised_and_does_not_crash_the_node() -> None:
+async def test_gossip_with_a_malformed_public_key_is_dropped_and_its_sender_penalised() -> None:
     async with village() as here:
         await here.send_rpc(message(key=b"\x08\x09garbage"))
         await eventually(lambda: here.score(here.attacker.peer_id) < 0)

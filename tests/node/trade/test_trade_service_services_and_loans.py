@@ -191,7 +191,9 @@ async def test_only_offers_that_ask_for_each_other_match_as_a_swap(lane: Street)
     assert (mirrored.own.id, mirrored.gives, mirrored.gets) == (wanting, 6, 1)
 
 
-async def test_a_swap_between_free_offers_is_matched_by_name(lane: Street) -> None:
+async def test_free_offers_are_paired_for_a_swap_if_each_title_implies_what_the_other_wants(
+    lane: Street,
+) -> None:
     ann, ben = await lane.start_connected("ann", "ben")
     piece = {"unit": "H87", "category": "other", "amount": 6}
     for_jam = [{"category": "food/jam", "unit": "H87", "amount": 1}]
