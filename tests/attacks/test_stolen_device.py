@@ -6,11 +6,14 @@ from collections.abc import AsyncIterator
 
 import pytest
 from tests.node.networks import MemoryNetworkFactory, eventually
-from tests.node.street import Household, Street, street
+from tests.node.street import BRAKE_FLUID, Household, Street, street
 
 from passby.ledger.checkpoint import WitnessKey
-from passby.ledger.entry_drafts import Draft
+from passby.ledger.entry_drafts import Draft, compose
+from passby.ledger.ingest import SignatureCheck
+from passby.ledger.validation_verdicts import Frozen
 from passby.ledger.witness_policy import k_of
+from passby.node.market.listing import draft_of, read_listed
 from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError, RemoteError
 from passby.protocol.keys import Certificate, SigningKey
@@ -44,11 +47,19 @@ async def test_a_stolen_devices_entries_after_its_revocation_are_refused_by_all_
     laptop = await lane.open("laptop", of=phone)
     await laptop.join(phone, bo)
     lot = await phone.list()
-    await eventually(lambda: bo.has_lot(lot) and cleo.has_lot(lot))
+    await eventually(lambda: bo.has_lot(lot) and cleo.has_lot(lot) and laptop.has_lot(lot))
+    # The thief stops the node, which would refuse to append, and signs with its key directly.
+    await phone.stop()
     await revoke_device(phone, laptop, 2)
+    draft = draft_of(read_listed(BRAKE_FLUID), phone.home, phone.clock())
+    (later,) = compose(phone.key, phone.store, [draft], phone.clock(), bytes)
     for other in (bo, cleo, laptop):
         await eventually(lambda other=other: not other.has_lot(lot))  # type: ignore[misc]  # bound early
         assert other.participant.chains.reader.sealed() == {phone.author: 2}
+        chains = other.participant.chains
+        assert list(await chains.admit([later], SignatureCheck.EACH)) == [Frozen(phone.author, 3)]
+        assert chains.head_seq(phone.author) == 2
+        assert not other.has_lot(later.entry.id)
         with pytest.raises(RefusedError, match="has removed the device"):
             await other.participant.trading.trade_service.propose(lot, 100)
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import numpy as np
 import pytest
 from hypothesis import example, given
@@ -13,7 +15,7 @@ from passby.geo.book_lots import BookLot, Side
 from passby.geo.categories import ancestors
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.geo.match import Match, fit
-from passby.geo.match_score_vectorised import REFUSED, points
+from passby.geo.match_score_vectorised import REFUSED, _amounts, _totals, points
 from passby.geo.order_book import Book
 from passby.protocol.price import Price
 
@@ -23,13 +25,17 @@ WHOLE = st.integers(1, 2**53 - 1)
 @given(WHOLE, WHOLE)
 @example(2**53 - 1, 2**52)
 @example(2**53 - 1, 2)
+@example(525, 75)  # multiplying by the reciprocal would round up
 @example(2**53 - 2, 2**53 - 1)
 @example(3 * (2**51 - 1) - 1, 2**51 - 1)
-def test_float_division_rounds_like_integer_division_for_integers_below_2_to_the_53(
-    one: int, other: int
+def test_vectorised_amounts_and_totals_round_like_integer_division_below_2_to_the_53(
+    amount: int, divisor: int
 ) -> None:
-    assert int(np.floor(np.float64(one) / other)) == one // other
-    assert int(np.ceil(np.float64(one) / other)) == -(-one // other)
+    amounts = np.array([amount], np.float64)
+    offers: Any = {"remaining": amounts, "minimum": np.zeros(1), "step": np.full(1, float(divisor))}
+    assert _amounts(offers, request(remaining=amount)).tolist() == [amount // divisor * divisor]
+    # With `rough_above=0`, large totals are returned instead of being replaced with NaN.
+    assert _totals(amounts, (1, divisor), rough_above=0).tolist() == [-(-amount // divisor)]
 
 
 @pytest.mark.parametrize("asking", Side)

@@ -70,13 +70,13 @@ def test_two_trust_paths_give_more_than_twice_the_trust_of_one() -> None:
     assert two.trust[key("cleo")] == 4 * one.trust[key("cleo")]
 
 
-def test_a_vouch_gives_trust_to_the_vouched_users_trade_partners_but_not_to_that_user() -> None:
-    found = reputation_view(
-        settled_trades(("ben", "cleo")), {"me ": ["ben"], "me": ["ben", "dora"]}
-    )
-    assert key("dora") not in found.trust
-    assert found.steps[key("dora")] == 1
-    assert found.trust[key("cleo")] > 0
+def test_a_vouch_gives_trust_to_a_user_who_has_traded_and_to_their_partners_only() -> None:
+    dealings = settled_trades(("ben", "cleo"))
+    assert reputation_view(dealings).trust == {}
+    found = reputation_view(dealings, {"me": ["ben", "dora"]})
+    assert found.trust.keys() == {key("ben"), key("cleo")}
+    assert found.trust[key("ben")] == WHOLE > found.trust[key("cleo")] > 0
+    assert found.steps == {key("ben"): 1, key("dora"): 1, key("cleo"): 2}
 
 
 def test_a_proven_cheater_has_no_trust_and_passes_none_on() -> None:

@@ -128,9 +128,11 @@ def test_a_maker_notice_applies_to_an_item_unless_one_of_the_items_details_rules
     assert fits(notice(**asked), product, None, AT_MS) is fit
 
 
-def test_a_maker_notice_for_opened_items_applies_to_an_opened_item() -> None:
+def test_a_maker_notice_for_opened_items_applies_only_to_an_opened_item() -> None:
     product = Product(name="Brake fluid", gtin=GTIN)
-    assert fits(notice(opened=True), product, AT_MS, AT_MS) is YES
+    assert fits(notice(opened=True), product, opened_ms=AT_MS, now_ms=AT_MS) is YES
+    assert fits(notice(opened=True), product, opened_ms=None, now_ms=AT_MS) is NO
+    assert fits(notice(), product, opened_ms=None, now_ms=AT_MS) is YES
 
 
 def test_a_serial_number_range_keeps_leading_zeros() -> None:

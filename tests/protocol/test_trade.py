@@ -319,11 +319,31 @@ def test_a_buyer_cannot_reserve_stock_on_behalf_of_the_seller(deal: Deal) -> Non
     expect(deal, TradeState.PROPOSED)
 
 
+def test_a_confirmation_signed_by_a_stranger_or_by_the_seller_is_ignored(deal: Deal) -> None:
+    deal.reserve(1)
+    genuine = deal.copy().confirm()
+    for signer in (Party("mallory"), deal.party(1)):
+        deal.add(signer.write(EntryType.CONFIRM, genuine.body.refs, facts=genuine.body.facts))
+        assert expect(deal, TradeState.RESERVED).confirm is None
+    deal.add(genuine)
+    assert expect(deal, TradeState.RESERVED).confirm == genuine
+
+
+def test_a_commit_signed_by_a_stranger_or_by_the_buyer_is_ignored(deal: Deal) -> None:
+    deal.reserve(1)
+    deal.confirm()
+    genuine = deal.copy().commit(1)
+    for signer in (Party("mallory"), deal.taker):
+        deal.add(signer.write(EntryType.COMMIT, genuine.body.refs))
+        assert expect(deal, TradeState.RESERVED).legs[0].commits == []
+    deal.add(genuine)
+    assert expect(deal, TradeState.CONFIRMED).legs[0].commits == [genuine]
+
+
 def test_receipts_signed_by_a_stranger_or_by_the_wrong_party_are_ignored(deal: Deal) -> None:
     stranger = Party("mallory")
     deal.agree()
     handover = deal.handover(1)
-    stranger.write(EntryType.COMMIT, [digest(1), digest(2), digest(3)])
     deal.goods(1, amount=0, by=stranger)
     deal.goods(1, amount=0, by=deal.party(1))
     deal.money(1, by=stranger)

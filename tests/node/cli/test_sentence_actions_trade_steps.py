@@ -115,9 +115,13 @@ def test_a_price_for_a_differently_named_item_does_not_edit_an_existing_offer(
     eva, _ = pair
     cli_output(eva, capsys, "sell old microwave for 9 euro")
     assert "instead of 9.00 EUR" in cli_output(eva, capsys, "microwave 8 euro")
+    (before,) = eva.run_json(capsys, "mine", "microwave")["lots"]
+    assert before["price"]["minor"] == 800
     capsys.readouterr()
     run(["old printer, 5 euro", "--home", str(eva.path)])  # it may ask whether to sell or buy
     shown = capsys.readouterr()
+    (after,) = eva.run_json(capsys, "mine", "microwave")["lots"]
+    assert (after["id"], after["price"]) == (before["id"], before["price"])
     assert "old printer" in shown.out + shown.err
     assert "change" not in shown.err
 

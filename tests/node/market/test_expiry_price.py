@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from passby.node.market.expiry_price import (
@@ -83,12 +83,18 @@ def test_the_suggested_price_falls_over_time_if_expiry_is_days_away(
 
 
 @given(any_goods, any_local)
-def test_the_suggested_schedule_does_not_change_if_recomputed_before_its_first_breakpoint(
+@example(FLUID, None)  # a falling price
+@example(FLUID._replace(original_minor=1), None)  # a flat price, which has no breakpoints
+def test_the_suggested_schedule_does_not_change_if_recomputed_within_the_same_day_or_hour(
     goods: Goods, local: LocalPrices | None
 ) -> None:
+    # Days are counted back from the best-before date, and hours in the last two days.
+    left = goods.best_before_ms - NOW_MS
+    tick_ms = DAY_MS if left > 2 * DAY_MS else HOUR_MS
+    last_ms = NOW_MS + (left - 1) % tick_ms
     price = suggested(goods, local).price
-    if price.knots:
-        assert suggested(goods, local, price.knots[0][0] - 1).price == price
+    assert suggested(goods, local, last_ms).price == price
+    assert not price.knots or price.knots[0] == (last_ms + 1, price.minor)
 
 
 @given(st.integers(-10 * DAY_MS, 0))

@@ -12,6 +12,7 @@ import pytest
 import trio
 from libp2p.network.stream.exceptions import StreamReset
 from libp2p.relay.circuit_v2.pb.dcutr_pb2 import HolePunch
+from multiaddr import Multiaddr
 from tests.node.net_libp2p.test_relay import ECHO, TOPIC, new_network, running
 from tests.node.networks import RecordingValidator, eventually
 
@@ -19,6 +20,7 @@ from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.net_libp2p.circuit import RelayStream, circuit_under
 from passby.node.net_libp2p.hardening import GuardedHost, is_relayed
 from passby.node.net_libp2p.hole_punch import DCUTR, SEEN_PROTOCOL, Puncher
+from passby.node.net_libp2p.port_observers import tcp_endpoints
 from passby.node.network.interface import PeerConnected, Stream
 from passby.node.network.limits import STREAMS_PER_PEER_MAX
 from passby.protocol.discovery_messages import SeenAddress
@@ -53,6 +55,11 @@ def no_punching(monkeypatch: pytest.MonkeyPatch) -> None:
 def is_direct(one: Libp2pNetwork, other: Libp2pNetwork) -> bool:
     found = one.peers().get(other.peer_id)
     return found is not None and any("/ip4/" in end for end in found.addresses)
+
+
+def listen_address(network: Libp2pNetwork) -> SeenAddress:
+    (address,) = tcp_endpoints([Multiaddr(network.addresses()[0].partition("/p2p/")[0]).to_bytes()])
+    return address
 
 
 async def test_a_direct_connection_takes_over_without_a_disconnect_event() -> None:
@@ -90,16 +97,19 @@ async def test_a_node_without_a_listener_has_no_observed_address_for_hole_punchi
 async def test_hole_punching_does_not_dial_a_false_address_claimed_by_the_peer(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """The callee claims an address that is not its own, and the caller does not dial it."""
+    """The callee claims a false address, first alone and then along with its real one."""
     elsewhere = await trio.open_tcp_listeners(0, host="127.0.0.2")
     door = elsewhere[0].socket.getsockname()
     dialled = []
 
-    async with relayed_connection() as (_relay, callee, caller):
+    async with elsewhere[0], relayed_connection() as (relay, callee, caller):
+        # Until the relay has observed the callee, the caller refuses every address.
+        assert await callee._puncher.seen.own(relay.peer_id) is not None
         dial = caller._puncher.port.dial
 
         async def recording_dial(target: SeenAddress, *, speaks_first: bool) -> object:
-            dialled.append((str(target.ip), target.port))
+            if target != listen_address(relay):  # dialled to learn the caller's own address
+                dialled.append(target)
             return await dial(target, speaks_first=speaks_first)
 
         monkeypatch.setattr(caller._puncher.port, "dial", recording_dial)
@@ -112,9 +122,17 @@ async def test_hole_punching_does_not_dial_a_false_address_claimed_by_the_peer(
             await line.send(HolePunch(type=HolePunch.SYNC))
         with pytest.raises(RemoteError):
             await line.message(HolePunch)
-        assert door not in dialled
+        assert dialled == []
         assert callee.peer_id in caller.peers()
-    await elsewhere[0].aclose()
+
+        # With a real address to dial, the caller has to wait for SYNC and then choose.
+        real = listen_address(callee)
+        line = RelayStream(await callee.open_stream(caller.peer_id, DCUTR))
+        await line.send(HolePunch(type=HolePunch.CONNECT, ObsAddrs=[named.packed, real.packed]))
+        assert (await line.message(HolePunch)).type == HolePunch.CONNECT
+        await line.send(HolePunch(type=HolePunch.SYNC))
+        await eventually(lambda: real in dialled)  # all chosen addresses are dialled at once
+        assert set(dialled) == {real}
 
 
 async def test_a_circuit_is_replaced_before_its_byte_limit_without_a_disconnect_event(

@@ -393,6 +393,40 @@ async def test_ignored_or_rejected_gossip_is_not_forwarded(
         assert score < 0 if verdict is GossipVerdict.REJECT else score == 0
 
 
+@pytest.mark.parametrize(
+    "maker",
+    [
+        pytest.param(
+            "memory",
+            marks=pytest.mark.xfail(
+                reason="The in-memory network does not penalise a muted peer's gossip.",
+                run=False,  # it would wait for a minute
+            ),
+        ),
+        "libp2p",
+    ],
+    indirect=True,
+)
+async def test_a_peer_whose_gossip_is_repeatedly_rejected_is_disconnected(
+    maker: NetworkFactory,
+) -> None:
+    # Once the sender is muted, each further message costs it only SCORE_FLOOD.
+    count = -SCORE_CUT // limits.SCORE_FLOOD
+    ears = [RecordingValidator(), RecordingValidator(GossipVerdict.IGNORE)]
+    async with line(maker, *ears) as (first, second):
+        # The number of messages alone is no offence.
+        for n in range(count):
+            await first.publish(TOPIC, b"ignored %d" % n)
+        await eventually(lambda: len(ears[1].calls) == count)
+        assert second.peers()[first.peer_id].score == 0
+        ears[1].verdict = GossipVerdict.REJECT
+        for n in range(count):
+            await first.publish(TOPIC, b"bad %d" % n)
+        await eventually(lambda: not second.peers())
+        with pytest.raises(LocalError):
+            await second.connect(first.addresses()[0])
+
+
 async def test_a_heavily_penalised_peer_is_disconnected_and_cannot_be_dialled(
     maker: NetworkFactory,
 ) -> None:

@@ -13,6 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tests.shell import run_passby
 
+from passby.node.nlu.dispatch import meant as meant_by
 from passby.node.nlu.parser import KnownHere, Question, ReadSentence, read
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.epoch_ms import to_ms
@@ -146,15 +147,31 @@ def test_pairs_are_counted_and_priced_per_pair(said: str) -> None:
     assert found.values["per"] == 1
 
 
-def test_a_sentence_that_starts_with_i_have_is_not_parsed_as_a_request() -> None:
-    for said in ("I have a waffle iron, 3 days", "we have a tent, 2 weeks"):
-        found = read(said, NOW)
-        assert isinstance(found, Question) or found.do in {"lend", "sell", "give"}
+@pytest.mark.parametrize(
+    "said",
+    ["I have a waffle iron, 3 days", "we have a waffle iron, 3 days"],
+)
+def test_a_sentence_that_starts_with_i_have_is_not_parsed_as_a_request(said: str) -> None:
+    found = read(said, NOW)
+    if isinstance(found, Question):
+        # The user is asked to rephrase the sentence, not to fill in the details of a request.
+        assert (found.words, found.is_left) == ((said,), True)
+    else:
+        assert found.do in {"lend", "sell", "give"}
 
 
-def test_a_count_of_bottles_is_parsed_as_the_amount_or_prompts_a_question() -> None:
+def test_an_unclear_sentence_that_starts_with_we_have_asks_for_the_kind_of_listing() -> None:
+    said = "we have a tent, 2 weeks"
+    question = meant_by(said.split(), (), NOW, KnownHere()).question
+    assert question is not None
+    assert ("Sell", f"sell {said}") in question.readings
+
+
+def test_a_count_of_bottles_is_parsed_as_the_amount() -> None:
     found = read("apple juice, 3 euro a bottle, we made 45 bottles", NOW)
-    assert isinstance(found, Question) or found.values["amount"] == 45
+    assert isinstance(found, ReadSentence)
+    assert found.do == "sell"
+    assert found.values == {"thing": "apple juice", "price": 300, "per": 1, "amount": 45}
 
 
 @pytest.mark.parametrize(

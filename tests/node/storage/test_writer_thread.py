@@ -8,13 +8,16 @@ from __future__ import annotations
 
 import os
 import shutil
+import threading
 import time
 from collections.abc import Sequence
+from contextlib import closing
 from itertools import pairwise
 from pathlib import Path
 
 import pytest
 import trio
+import trio.testing
 from tests.ledger.authors import CELL, NOW_MS, UNTIL_MS, Author, hash_of
 
 from passby.ledger.entry_drafts import Draft, OpenStock, ReserveStock, compose
@@ -228,21 +231,36 @@ def test_requests_in_one_transaction_see_each_others_writes() -> None:
     assert [record.entry.seq for record in requests[3].outcome()] == [3]
 
 
-async def test_a_write_pending_at_shutdown_is_stored_if_and_only_if_it_is_acknowledged(
+async def test_a_write_pending_at_shutdown_is_stored_and_acknowledged_despite_cancellation(
     path: Path,
 ) -> None:
     records: list[Record] = []
-    async with open_storage(path, OWN) as storage, trio.open_nursery() as nursery:
+    busy, resume = threading.Event(), threading.Event()
+    caller = trio.CancelScope()
 
-        async def last() -> None:
+    def occupy_writer(_store: SqliteStore) -> None:
+        busy.set()
+        resume.wait(60)
+
+    async def append(storage: SqliteStorage) -> None:
+        with caller:
             records.extend(await append_drafts(storage, GENESIS, WISH))
 
-        nursery.start_soon(last)
-        await trio.lowlevel.checkpoint()
-        nursery.cancel_scope.cancel()
-    again = SqliteStore(path)
-    assert (again.counts().entries == 2) == bool(records)
-    again.close()
+    async def resume_during_shutdown() -> None:
+        await trio.testing.wait_all_tasks_blocked()
+        resume.set()
+
+    async with trio.open_nursery() as nursery, open_storage(path, OWN) as storage:
+        nursery.start_soon(storage.call, occupy_writer)
+        assert await trio.to_thread.run_sync(busy.wait, 60)
+        nursery.start_soon(append, storage)
+        await trio.testing.wait_all_tasks_blocked()
+        assert storage.reader.head(OWN) is None
+        caller.cancel()
+        nursery.start_soon(resume_during_shutdown)
+    assert len(records) == 2
+    with closing(SqliteStore(path)) as again:
+        assert [again.record(record.entry.id) for record in records] == records
 
 
 @pytest.fixture

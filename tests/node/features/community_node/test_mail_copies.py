@@ -56,12 +56,14 @@ async def test_a_partner_node_syncs_new_and_withdrawn_mail_after_being_offline(t
     elm, oak, ann, ben, lot = await absent_seller(town)
     ben.write(ann, lot, "Wrong chat")
     await trio.sleep(20)
-    assert len(oak.mail_for(ann)) == 1
+    (withdrawn,) = oak.mail_for(ann)
     await oak.crash()
     ben.node.messenger.take_back(MessageKind.SAY, lot)
     ben.write(ann, lot, "Still there?")
     await trio.sleep(40)
     assert message_states(ben, lot) == ["held"]
+    (new,) = elm.mail_for(ann)
+    assert new.id != withdrawn.id
     await oak.start()
     await trio.sleep(30)
-    assert oak.mail_for(ann) == elm.mail_for(ann) != []
+    assert oak.mail_for(ann) == elm.mail_for(ann) == [new]

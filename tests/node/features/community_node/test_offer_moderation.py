@@ -49,8 +49,11 @@ async def test_a_takedown_hides_the_listing_from_the_host_and_its_guests_only(
         await eventually(lambda: not guest.has_lot(lot))
         assert ben.has_lot(lot)
         # The takedown survives a restart.
-        host.participant.market.left_out = frozenset()
-        assert TakenDown(tmp_path, host.participant).get(lot) == offer
+        await host.restart(guest, ben)
+        assert host.has_lot(lot), "the market is rebuilt from the ledger, which has the listing"
+        by_host = TakenDown(tmp_path, host.participant)
+        assert by_host.get(lot) == offer
+        assert not host.has_lot(lot)
         by_host.put_back(offer)
         assert host.has_lot(lot)
         await eventually(lambda: guest.has_lot(lot))

@@ -390,6 +390,9 @@ async def test_a_partner_host_keeps_its_copy_of_delivered_mail_even_if_the_guest
     await trio.sleep(20)
     ben.write(ina, lot, "Still there?")
     await trio.sleep(5)
+    assert received_texts(ina, lot) == ["Still there?"]
+    assert message_states(ben, lot) == ["sent"]
+    assert oak.peer in ina.node.network.peers()
     assert len(oak.mail_for(ina)) == 1
 
 
