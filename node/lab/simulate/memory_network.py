@@ -454,9 +454,13 @@ class MemoryNetwork:
         """Receive a gossip message, validate it and forward it if it is accepted.
 
         Duplicates are dropped, as are messages from muted peers, on a cut connection or on a topic
-        that this node does not subscribe to. A rejected message lowers the sender's score.
+        that this node does not subscribe to. A rejected message lowers the sender's score, as does
+        any message from a muted peer.
         """
-        if not link.is_up or topic not in self.topics or self.gate.is_muted(sender):
+        if not link.is_up or topic not in self.topics:
+            return
+        if self.gate.is_muted(sender):
+            self.penalise(sender, limits.SCORE_FLOOD)
             return
         if not self._seen.is_new(message, trio.current_time()):
             return

@@ -393,20 +393,6 @@ async def test_ignored_or_rejected_gossip_is_not_forwarded(
         assert score < 0 if verdict is GossipVerdict.REJECT else score == 0
 
 
-@pytest.mark.parametrize(
-    "maker",
-    [
-        pytest.param(
-            "memory",
-            marks=pytest.mark.xfail(
-                reason="The in-memory network does not penalise a muted peer's gossip.",
-                run=False,  # it would wait for a minute
-            ),
-        ),
-        "libp2p",
-    ],
-    indirect=True,
-)
 async def test_a_peer_whose_gossip_is_repeatedly_rejected_is_disconnected(
     maker: NetworkFactory,
 ) -> None:
