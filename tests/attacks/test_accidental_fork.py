@@ -130,7 +130,7 @@ class ScriptedPeer:
         wanted: dict[bytes, Want] = {}
         waiting = True
         while True:
-            for want in (await self.next_request()).next_request:
+            for want in (await self.next_request()).wants:
                 waiting = waiting and want.author != after
                 if not want.takes_back:
                     wanted[want.author] = want
