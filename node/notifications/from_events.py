@@ -49,7 +49,7 @@ from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.node.storage import _parties
 from passby.node.storage.trade_queries import owed_minor, terms_in
-from passby.node.trade import _pickup_price
+from passby.node.trade import _pickup_price, _stranded
 from passby.node.trade._model import bundle as _bundle
 from passby.node.trade._model import view as _view
 from passby.node.trade._model import wording as _wording
@@ -271,7 +271,14 @@ class NotificationProducer:
             who=seller_name,
             thing=title,
         )
-        if price := self._negotiated_price(trade):
+        if _stranded.continues_agreed_trade(self._node.chains, trade, self._node.clock()):
+            text = _(
+                "You have a new pickup code for {thing}, and the old one no longer works. Your"
+                " trade with {who} continues on the same terms.",
+                who=seller_name,
+                thing=title,
+            )
+        elif price := self._negotiated_price(trade):
             text = _(
                 "{who} accepted at {price}. {thing} is reserved for you.",
                 who=seller_name,
@@ -297,6 +304,13 @@ class NotificationProducer:
         return money_with_sign(terms.lots[0].total_minor, terms.lots[0].currency)
 
     def _notify_proposal(self, trade: Trade, lot: bytes, *, is_agreed: bool) -> None:
+        chains = self._node.chains
+        # A continuation is news only while it waits for this device's answer.
+        if (is_agreed or trade.legs[0].lister != chains.author) and (
+            _stranded.continues_agreed_trade(chains, trade, self._node.clock())
+        ):
+            self._book.retract(notice_id("ask", trade.id))
+            return
         buyer_name, title = self._node.names.shown(trade.taker), self._ordered(trade, lot)
         text = (
             _(

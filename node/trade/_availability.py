@@ -5,9 +5,12 @@ from __future__ import annotations
 from typing import Final
 
 from passby.ledger.open_lots import said_in
-from passby.node.market.listing_edit_entries import newest_id, paused_by
+from passby.node.market.listing_edit_entries import first_id, newest_id, paused_by
 from passby.node.market.market import Market
+from passby.node.storage._parties import devices_of, own_party
 from passby.node.storage.chains import Chains
+from passby.node.storage.trade_queries import folded_trades
+from passby.node.trade import _stranded
 from passby.node.trade._model.facts import Availability
 from passby.node.trade.trade_service import REASON_LAPSED
 from passby.protocol.entry_types import EntryType
@@ -24,7 +27,13 @@ def availability_of(chains: Chains, market: Market, trade: Trade) -> tuple[Avail
         if leg.reserves or leg.lister in (None, trade.taker):
             continue
         if trade.state is TradeState.PROPOSED:
-            if (availability := _of_leg(chains, market, leg)) != "available":
+            availability = _of_leg(chains, market, leg)
+            if availability in ("taken", "less") and trade.taker == own_party(chains, trade):
+                if _stranded.continues_agreed_trade(chains, trade, chains.now_ms()):
+                    continue  # the goods are reserved for the trade that this one replaces
+                if availability == "taken" and _has_gone_to_user(chains, leg):
+                    availability = "removed"
+            if availability != "available":
                 return availability, leg
         elif leg.declined is not None:
             for listed in (other for other in trade.legs if other.lister == leg.lister):
@@ -72,6 +81,19 @@ def _of_leg(chains: Chains, market: Market, leg: Leg) -> Availability:
     if stock is None or stock.remaining >= leg.amount:
         return "available"
     return shortage_of(chains, leg.lister or b"", stock)
+
+
+def _has_gone_to_user(chains: Chains, leg: Leg) -> bool:
+    """Return whether any goods of a leg's listing are reserved for the user, or with the user."""
+    listing, devices = first_id(chains, leg.lot), devices_of(chains, chains.author)
+    indexed = (each for each in chains.trade_index.of_listings([listing]) if each.buyer in devices)
+    return any(
+        other.reserve
+        and not (other.release or other.returned)
+        and first_id(chains, other.lot) == listing
+        for trade in folded_trades(chains, indexed, chains.now_ms())
+        for other in trade.legs
+    )
 
 
 def shortage_of(chains: Chains, seller: bytes, stock: LotStock) -> Availability:

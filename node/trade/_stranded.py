@@ -55,6 +55,28 @@ def is_repetition(chains: Chains, trade: Trade, now_ms: int) -> bool:
     )
 
 
+def continues_agreed_trade(chains: Chains, trade: Trade, now_ms: int) -> bool:
+    """Return whether a trade takes the place of an agreed one in which a device was revoked."""
+    if len(trade.legs) != 1 or not chains.sealed:
+        return False
+    new, at_ms = trade.legs[0], trade.propose.at_ms
+    earlier = (other for other in _of_same_buyer_and_listing(chains, trade) if other.at_ms < at_ms)
+    for other in folded_trades(chains, earlier, now_ms):
+        old = other.legs[0]
+        if len(other.legs) != 1 or not old.reserve or old.amount != new.amount:
+            continue
+        if other.parties() == trade.parties():
+            return False  # the parties have already traded on these devices
+        if (
+            any(party in chains.sealed for party in other.parties() - trade.parties())
+            and old.handover_until_ms == new.handover_until_ms
+            and not old.handover
+            and all(end.at_ms >= at_ms for end in (other.cancel, old.release) if end)
+        ):
+            return True
+    return False
+
+
 def _of_same_buyer_and_listing(chains: Chains, trade: Trade) -> Iterator[IndexedTrade]:
     buyers = devices_of(chains, trade.taker)
     sellers = devices_of(chains, trade.legs[0].lister or trade.taker)

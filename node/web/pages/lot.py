@@ -363,7 +363,10 @@ async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
         loan_due_ms=lent_until_ms(lot, visit.now_ms),
         total=_total_text(lot, much.usual if much else lot["remaining"], visit.now_ms),
         today=f"{datetime.fromtimestamp(visit.now_ms / 1000, visit.zone):%Y-%m-%d}",
-        is_reserved=lot["reserved"] > 0,
+        is_reserved=lot["reserved"] > 0
+        and not any(
+            _is_buyer_of(trade, lot) and trade["view"]["stage"] == "agreed" for trade in trades
+        ),
         price_offers=terms_panels.for_listing(visit, lot) if is_buying else "",
         offer_fields=terms_panels.offer_fields(visit, lot) if is_buying else "",
         quotes=[

@@ -137,6 +137,17 @@ async def test_a_waiting_buyer_is_notified_if_the_item_is_withdrawn_or_sold(
     assert await at_bos.next_event() == ("gone", "“Drill” has gone to somebody else.")
 
 
+async def test_an_item_reserved_for_the_buyers_other_request_has_not_gone_to_somebody_else(
+    lane: Street,
+) -> None:
+    kim, bo = await lane.start_connected("kim", "bo")
+    at_bos = Listener(bo)
+    drill, first = await ask(bo, kim)
+    await ask_for(bo, kim, drill)
+    await kim.participant.trading.trade_service.accept(first)
+    assert await at_bos.next_event() == ("gone", "“Drill” is no longer available.")
+
+
 @pytest.mark.slow
 async def test_a_buyer_is_told_an_item_is_unavailable_while_paused_but_not_after_an_edit(
     lane: Street,

@@ -428,23 +428,25 @@ async def test_both_parties_are_told_to_repeat_a_pending_request_after_the_selle
         assert sum("request it again" in each.text for each in party.service.notices.latest()) == 1
 
 
-async def moved_during_a_trade(town, movers, *, is_accepted):
-    """Return the remaining host, the seller Anna, the buyer Bo, and their original trade."""
+async def moved_during_a_trade(town, movers, *, is_accepted, absent=(), amount=100):
+    """Return the remaining host, the seller Anna, the buyer Bo, and their original trade.
+
+    The guests in `absent` lose their host too, but do not move.
+    """
+    lost = (*movers, *absent)
     elm, oak = await town.community("Elm", "Oak")
-    guests = {
-        name: await town.guest(name, elm if name in movers else oak) for name in ("Anna", "Bo")
-    }
+    guests = {name: await town.guest(name, elm if name in lost else oak) for name in ("Anna", "Bo")}
     lot = await publish(guests["Anna"].node)
     await trio.sleep(5)
-    trade = await guests["Bo"].node.trading.trade_service.propose(lot, 100)
+    trade = await guests["Bo"].node.trading.trade_service.propose(lot, amount)
     await trio.sleep(5)
     if is_accepted:
         await guests["Anna"].node.trading.trade_service.accept(trade.id)
     await trio.sleep(70)
-    for machine in (elm, *map(guests.get, movers)):
+    for machine in (elm, *map(guests.get, lost)):
         await machine.crash()
     # On a host that is cut off, a guest's node signs only after the guest opens the web app.
-    for name in guests.keys() - movers:
+    for name in guests.keys() - lost:
         for callback in guests[name].node.part(Hosted).on_visit:
             callback("GET")
     for name in movers:
@@ -496,6 +498,31 @@ async def test_an_agreed_trade_continues_as_one_new_trade_after_either_party_cha
     assert open_trades(anna) == open_trades(bo) == []
 
 
+@simulated_test
+async def test_a_moved_buyer_is_not_told_that_their_own_reservation_went_to_somebody_else(town):
+    _oak, _anna, bo, old = await moved_during_a_trade(
+        town, ["Bo"], is_accepted=True, absent=["Anna"], amount=None
+    )
+    (request,) = set(open_trades(bo)) - {old.id}
+    shown = await bo.api.get(f"/v1/trades/{request.hex()}")
+    assert shown["view"]["availability"] == "available"
+    assert not bo.node.trading.failed_trades.lately()
+    assert not notified(bo, "somebody else")
+
+
+@pytest.mark.parametrize("movers", MOVERS, ids="-".join)
+@simulated_test
+async def test_a_continued_trade_is_notified_as_a_new_pickup_code_and_not_as_a_request(
+    town, movers
+):
+    _oak, anna, bo, old = await moved_during_a_trade(town, movers, is_accepted=True)
+    (new,) = open_trades(bo)
+    (notice,) = (each for each in bo.service.notices.latest() if "new pickup code" in each.text)
+    assert notice.trade == new.hex()
+    requests = {each.trade for each in anna.service.notices.latest() if each.kind == "ask"}
+    assert requests <= {old.id.hex()}
+
+
 @pytest.mark.parametrize("movers", MOVERS, ids="-".join)
 @simulated_test
 async def test_a_pending_trade_request_ends_and_can_be_repeated_after_either_party_changes_host(
@@ -513,6 +540,7 @@ async def test_a_pending_trade_request_ends_and_can_be_repeated_after_either_par
     await anna.node.trading.trade_service.accept(new)
     await trio.sleep(5)
     assert (await bo.api.get(f"/v1/trades/{new.hex()}"))["code"]
+    assert not notified(bo, "new pickup code")
 
 
 @simulated_test

@@ -56,7 +56,20 @@ def test_a_request_for_a_reserved_item_cannot_be_rescheduled(browser_pair):
     wait_for_text(anna, first, "Accept Bo’s request?")
     assert "Change pickup time" in bo.read(second)
     assert anna.post(f"{first}/yes", allow_second_reservation="1").status == 303
-    wait_for_text(bo, second, "has gone to somebody else")
+    wait_for_text(bo, second, "is no longer available")
+    assert "somebody else" not in bo.read(second)  # it is reserved for Bo himself
     assert "Change pickup time" not in bo.read(second)
     assert "Cancel request" in bo.read(second)
     assert "Change pickup time" in bo.read(first)
+
+
+def test_a_refused_second_request_does_not_call_the_own_reservation_someone_elses(browser_pair):
+    anna, bo = browser_pair
+    listing = wait_for_listing(bo, publish_listing(anna, name="Ladder"))
+    trade = bo.post(f"{listing}/ask").location
+    wait_for_text(anna, trade, "Accept Bo’s request?")
+    assert anna.post(f"{trade}/yes").status == 303
+    wait_for_text(bo, "/notifications", "is reserved for you")
+    refused = bo.post(f"{listing}/ask", day="never")
+    assert "Currently unavailable" in refused.page
+    assert "someone else" not in refused.page
