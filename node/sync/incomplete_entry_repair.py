@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 from collections.abc import Iterable, Sequence
 from typing import Final, Protocol
 
@@ -65,6 +66,8 @@ _SIGNATURES_PER_BUSY_ROUND: Final = _SIGNATURES_PER_ROUND // 8
 """The limit while entries keep arriving, because they have to wait for the round to end."""
 _BUSY_CHANGES: Final = 4
 """Number of commits between two rounds from which the lower limit applies."""
+_BUSY_HOLD_S: Final = 10
+"""Seconds for which the lower limit continues to apply, because entries arrive in bursts."""
 
 
 class PeerGaps:
@@ -108,6 +111,7 @@ class GapFiller:
         self._verified_at_count = 0
         """The value of the change counter when all signatures were last verified."""
         self._last_round_count = self._change_count
+        self._busy_until_s = -math.inf
         self._pending_ask: tuple[GapNeighbour, float] | None = None
         """The peer with the outstanding ASK and the trio time of the request, or None."""
         self._woken = trio.Event()
@@ -154,8 +158,10 @@ class GapFiller:
             self._ask_for_gaps(link)
         if self._verified_at_count != self._change_count:
             change_count = self._change_count
-            is_busy = change_count - self._last_round_count >= _BUSY_CHANGES
+            if change_count - self._last_round_count >= _BUSY_CHANGES:
+                self._busy_until_s = trio.current_time() + _BUSY_HOLD_S
             self._last_round_count = change_count
+            is_busy = trio.current_time() < self._busy_until_s
             limit = _SIGNATURES_PER_BUSY_ROUND if is_busy else _SIGNATURES_PER_ROUND
             await self._restore_set_aside()
             result = await self._chains.call(lambda store: recheck(store, limit))

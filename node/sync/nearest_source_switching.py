@@ -7,7 +7,8 @@ current source.
 
 Hop counts cannot be verified. A peer that claims a low count and then withholds entries is replaced
 like any stalled source (see `source_peer_selection`). For `CLAIM_KEPT_S`, it then gets the chain
-back only by claiming a lower count than before, even in a new session.
+back only by claiming a lower count than before, even in a new session. Honest peers stall too when
+the network is overloaded, so all peers get a new chance at the end of an overload.
 """
 
 from __future__ import annotations
@@ -75,9 +76,13 @@ class ShortestPaths:
         """The hop count from each author to this node, where known. A direct peer is 1."""
         self.is_due = False
         """Whether a source, a peer's hop counts or the scope has changed since the last `look`."""
+        self._was_behind = False
 
     def look(self) -> None:
         """If `is_due` is set, move subscriptions to nearer peers and advertise new hop counts."""
+        was_behind, self._was_behind = self._was_behind, self._chains.pace.is_behind
+        if was_behind and not self._was_behind:
+            self._forgive_stalls()
         scope = self._scope()
         if not self.is_due or scope is None:
             return
@@ -95,6 +100,13 @@ class ShortestPaths:
             for link in self._links.values():
                 link.session.hops.tell(hops)
                 link.wake_writer()
+
+    def _forgive_stalls(self) -> None:
+        """Return to the authors and nearest peers that were replaced during an overload."""
+        self._claims.clear()
+        self.is_due = True
+        for link in self._links.values():
+            self._sources.listed(link)
 
     def _shorten(self, author: bytes) -> int | None:
         """Move the subscription to an author's chain to a peer nearer to the author, if possible.

@@ -12,7 +12,7 @@ from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Household, Street, street
 
 from passby.ledger.sync import SyncSession
-from passby.node.storage.batching import HEADS_EVERY_S
+from passby.node.storage.batching import HEADS_EVERY_S, BatchPace
 from passby.protocol.errors import Code
 from passby.protocol.limits import SCOPE_AUTHORS_MAX, SEQ_MAX
 from passby.protocol.sync_messages import Feature, FrameKind, Hops, Scope, encode_message, frame
@@ -138,3 +138,28 @@ async def test_the_previous_source_is_used_again_when_the_nearer_one_leaves(
         await eventually(lambda: hops([ann, eve]) == [2])
         await fay.stop()
         await eventually(lambda: hops([ann, eve]) == [3])
+
+
+@pytest.mark.parametrize("hops_to_author", [1, 2])
+async def test_the_nearest_source_is_used_again_after_it_stalled_during_an_overload(
+    monkeypatch, autojump_clock, hops_to_author
+):
+    async with street(MemoryNetworkFactory()) as here:
+        ann, _, _, dan, eve = homes = await row(here)
+        nearest, replication = homes[hops_to_author - 1], eve.participant.replication
+        await eve.join(nearest)
+        await eventually(lambda: hops([ann, eve]) == [hops_to_author])
+        # Cut Dan's subscription through Eve, so that Eve can fall back on him.
+        monkeypatch.setattr(dan.participant.replication.ways, "look", lambda: None)
+        dans = dan.participant.replication
+        dans.eager.move(ann.author, dans._links[homes[2].network.peer_id])
+        await trio.sleep(4 * HEADS_EVERY_S)
+
+        with monkeypatch.context() as overload:
+            overload.setattr(BatchPace, "is_behind", True)
+            assert replication.eager.move(ann.author, replication._links[dan.network.peer_id])
+            await ann.list()
+            await trio.sleep(4 * HEADS_EVERY_S)
+            assert replication.eager.at[ann.author] == dan.network.peer_id
+        await ann.list()
+        await eventually(lambda: replication.eager.at[ann.author] == nearest.network.peer_id)
