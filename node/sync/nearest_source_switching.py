@@ -13,6 +13,7 @@ the network is overloaded, so all peers get a new chance at the end of an overlo
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Mapping
 from typing import Final
 
@@ -38,14 +39,18 @@ Such a source runs an older version or does not know the author.
 CLAIM_KEPT_S: Final = 600
 """Seconds for which a peer's hop count claim is remembered.
 
-A false claim costs at most one stall in this time, and an honest peer that was cut off waits this
-long to be chosen again.
+Without overloads, a false claim costs at most one stall in this time. An honest peer that was cut
+off waits this long to be chosen again.
 """
 CLAIMS_KEPT_MAX: Final = 8 * SCOPE_AUTHORS_MAX
 """Maximum number of hop count claims remembered: a full scope for each of eight peers.
 
 At the limit, no subscription is moved.
 """
+_CALM_S: Final = 5
+"""Seconds without being behind after which an overload counts as over, and not just as paused."""
+_FORGIVE_EVERY_S: Final = 60
+"""Minimum seconds between new chances, each of which lets a lying peer cause one more stall."""
 
 
 class ShortestPaths:
@@ -76,18 +81,21 @@ class ShortestPaths:
         """The hop count from each author to this node, where known. A direct peer is 1."""
         self.is_due = False
         """Whether a source, a peer's hop counts or the scope has changed since the last `look`."""
-        self._was_behind = False
+        self._forgiven_s, self._forgive_at_s = -math.inf, math.inf
 
     def look(self) -> None:
         """If `is_due` is set, move subscriptions to nearer peers and advertise new hop counts."""
-        was_behind, self._was_behind = self._was_behind, self._chains.pace.is_behind
-        if was_behind and not self._was_behind:
+        now_s = trio.current_time()
+        if self._chains.pace.is_behind:
+            self._forgive_at_s = max(now_s + _CALM_S, self._forgiven_s + _FORGIVE_EVERY_S)
+        elif now_s >= self._forgive_at_s:
+            self._forgiven_s, self._forgive_at_s = now_s, math.inf
             self._forgive_stalls()
         scope = self._scope()
         if not self.is_due or scope is None:
             return
         self.is_due = False
-        since_s = trio.current_time() - CLAIM_KEPT_S
+        since_s = now_s - CLAIM_KEPT_S
         self._claims = {key: claim for key, claim in self._claims.items() if claim[1] > since_s}
         distances = ((author, self._shorten(author)) for author in sorted(scope.authors))
         hops = {
@@ -106,7 +114,9 @@ class ShortestPaths:
         self._claims.clear()
         self.is_due = True
         for link in self._links.values():
-            self._sources.listed(link)
+            source = self._links.get(self._sources.at.get(link.author, ""))
+            if source is None or source.author != link.author:  # the claim may be an impostor's
+                self._sources.listed(link)
 
     def _shorten(self, author: bytes) -> int | None:
         """Move the subscription to an author's chain to a peer nearer to the author, if possible.

@@ -13,6 +13,7 @@ from tests.node.street import Household, Street, street
 
 from passby.ledger.sync import SyncSession
 from passby.node.storage.batching import HEADS_EVERY_S, BatchPace
+from passby.node.sync.nearest_source_switching import _CALM_S
 from passby.protocol.errors import Code
 from passby.protocol.limits import SCOPE_AUTHORS_MAX, SEQ_MAX
 from passby.protocol.sync_messages import Feature, FrameKind, Hops, Scope, encode_message, frame
@@ -161,5 +162,20 @@ async def test_the_nearest_source_is_used_again_after_it_stalled_during_an_overl
             await ann.list()
             await trio.sleep(4 * HEADS_EVERY_S)
             assert replication.eager.at[ann.author] == dan.network.peer_id
+        await trio.sleep(_CALM_S)
         await ann.list()
         await eventually(lambda: replication.eager.at[ann.author] == nearest.network.peer_id)
+
+
+async def test_repeated_overloads_give_stalled_sources_a_new_chance_only_once_a_minute(
+    monkeypatch, autojump_clock
+):
+    async with street(MemoryNetworkFactory()) as here:
+        paths, times_s = (await here.open("ann")).participant.replication.ways, []
+        monkeypatch.setattr(paths, "_forgive_stalls", lambda: times_s.append(trio.current_time()))
+        for second in range(150):
+            monkeypatch.setattr(BatchPace, "is_behind", second % 10 == 0)
+            paths.look()
+            await trio.sleep(1)
+        assert len(times_s) == 3
+        assert all(later - earlier >= 60 for earlier, later in pairwise(times_s))
