@@ -29,7 +29,9 @@ def availability_of(chains: Chains, market: Market, trade: Trade) -> tuple[Avail
         if trade.state is TradeState.PROPOSED:
             availability = _of_leg(chains, market, leg)
             if availability in ("taken", "less") and trade.taker == own_party(chains, trade):
-                if _stranded.continues_agreed_trade(chains, trade, chains.now_ms()):
+                if _stranded.continues_agreed_trade(
+                    chains, trade, chains.now_ms(), while_reserved=True
+                ):
                     continue  # the goods are reserved for the trade that this one replaces
                 if availability == "taken" and _has_gone_to_user(chains, leg):
                     availability = "removed"

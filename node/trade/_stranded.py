@@ -55,8 +55,13 @@ def is_repetition(chains: Chains, trade: Trade, now_ms: int) -> bool:
     )
 
 
-def continues_agreed_trade(chains: Chains, trade: Trade, now_ms: int) -> bool:
-    """Return whether a trade takes the place of an agreed one in which a device was revoked."""
+def continues_agreed_trade(
+    chains: Chains, trade: Trade, now_ms: int, *, while_reserved: bool = False
+) -> bool:
+    """Return whether a trade takes the place of an agreed one in which a device was revoked.
+
+    With `while_reserved`, the earlier trade must still hold its reservation.
+    """
     if len(trade.legs) != 1 or not chains.sealed:
         return False
     new, at_ms = trade.legs[0], trade.propose.at_ms
@@ -73,7 +78,7 @@ def continues_agreed_trade(chains: Chains, trade: Trade, now_ms: int) -> bool:
             and not old.handover
             and all(end.at_ms >= at_ms for end in (other.cancel, old.release) if end)
         ):
-            return True
+            return not (while_reserved and old.release)
     return False
 
 
