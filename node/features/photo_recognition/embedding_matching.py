@@ -1,7 +1,7 @@
 """Matches a photo's embedding against the built-in product list, and rates the confidence.
 
 `scripts/make_photo_names.py` generates the products' text embeddings. The thresholds were tuned on
-different photos from those behind the results in docs/reference/benchmarks.md.
+116 model-labelled photos. `passby dev bench photos` measures the accuracy on others.
 """
 
 from __future__ import annotations
