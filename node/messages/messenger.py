@@ -395,8 +395,8 @@ class Messenger:
     def _check_can_send(self, to: bytes) -> None:
         if self._is_revoked:
             raise RefusedError(
-                _("This device has been removed from your account, so it can't send messages."),
-                _("Continue on your new device or server."),
+                _("Your account has moved to another device or server, so you can't write here."),
+                _("Continue the conversation there."),
             )
         if self._encryption.key_of(to) is None and not self._awaits_chain(to):
             raise RefusedError(

@@ -271,7 +271,7 @@ class NotificationProducer:
             who=seller_name,
             thing=title,
         )
-        if _stranded.continues_agreed_trade(self._node.chains, trade, self._node.clock()):
+        if _stranded.predecessor_of(self._node.chains, trade, self._node.clock()):
             text = _(
                 "You have a new pickup code for {thing}, and the old one no longer works. Your"
                 " trade with {who} continues on the same terms.",
@@ -307,7 +307,7 @@ class NotificationProducer:
         chains = self._node.chains
         # A continuation is news only while it waits for this device's answer.
         if (is_agreed or trade.legs[0].lister != chains.author) and (
-            _stranded.continues_agreed_trade(chains, trade, self._node.clock())
+            _stranded.predecessor_of(chains, trade, self._node.clock())
         ):
             self._book.retract(notice_id("ask", trade.id))
             return
@@ -351,7 +351,7 @@ class NotificationProducer:
         why = "unconfirmed" if ending.author in self._node.web_of_trust.own else ending.why
         if why != "unanswered":
             self._retract_endings(ending.trade, "unanswered")
-        if self._is_step_news(ending.at_ms):
+        if self._is_step_news(ending.at_ms) and not self._is_replaced(ending.trade):
             notification_id = notice_id("ended", ending.trade, why)
             self._add(
                 notification_id,
@@ -362,6 +362,14 @@ class NotificationProducer:
                 ending.trade,
                 is_step=True,
             )
+
+    def _is_replaced(self, trade_id: bytes) -> bool:
+        """Return whether a trade ends only because it continues on a party's new device."""
+        node = self._node
+        with suppress(RefusedError):
+            trade = node.trading.trade_service.trade(trade_id)
+            return _stranded.is_replaced(node.chains, trade, node.clock())
+        return False
 
     # --- chat messages, bids and quotes ---------------------------------------------------------
 

@@ -29,9 +29,8 @@ def availability_of(chains: Chains, market: Market, trade: Trade) -> tuple[Avail
         if trade.state is TradeState.PROPOSED:
             availability = _of_leg(chains, market, leg)
             if availability in ("taken", "less") and trade.taker == own_party(chains, trade):
-                if _stranded.continues_agreed_trade(
-                    chains, trade, chains.now_ms(), while_reserved=True
-                ):
+                old = _stranded.predecessor_of(chains, trade, chains.now_ms())
+                if old is not None and not old.legs[0].release:
                     continue  # the goods are reserved for the trade that this one replaces
                 if availability == "taken" and _has_gone_to_user(chains, leg):
                     availability = "removed"

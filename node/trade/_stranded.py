@@ -55,15 +55,10 @@ def is_repetition(chains: Chains, trade: Trade, now_ms: int) -> bool:
     )
 
 
-def continues_agreed_trade(
-    chains: Chains, trade: Trade, now_ms: int, *, while_reserved: bool = False
-) -> bool:
-    """Return whether a trade takes the place of an agreed one in which a device was revoked.
-
-    With `while_reserved`, the earlier trade must still hold its reservation.
-    """
+def predecessor_of(chains: Chains, trade: Trade, now_ms: int) -> Trade | None:
+    """Return the agreed trade that this one replaces because a device was revoked, or None."""
     if len(trade.legs) != 1 or not chains.sealed:
-        return False
+        return None
     new, at_ms = trade.legs[0], trade.propose.at_ms
     earlier = (other for other in _of_same_buyer_and_listing(chains, trade) if other.at_ms < at_ms)
     for other in folded_trades(chains, earlier, now_ms):
@@ -71,15 +66,28 @@ def continues_agreed_trade(
         if len(other.legs) != 1 or not old.reserve or old.amount != new.amount:
             continue
         if other.parties() == trade.parties():
-            return False  # the parties have already traded on these devices
+            return None  # the parties have already traded on these devices
         if (
             any(party in chains.sealed for party in other.parties() - trade.parties())
             and old.handover_until_ms == new.handover_until_ms
             and not old.handover
             and all(end.at_ms >= at_ms for end in (other.cancel, old.release) if end)
         ):
-            return not (while_reserved and old.release)
-    return False
+            return other
+    return None
+
+
+def is_replaced(chains: Chains, trade: Trade, now_ms: int) -> bool:
+    """Return whether a trade is the `predecessor_of` another."""
+    if chains.sealed.keys().isdisjoint(trade.parties()):
+        return False
+    later = (
+        other
+        for other in _of_same_buyer_and_listing(chains, trade)
+        if other.at_ms > trade.propose.at_ms
+    )
+    replaced = (predecessor_of(chains, new, now_ms) for new in folded_trades(chains, later, now_ms))
+    return any(old is not None and old.id == trade.id for old in replaced)
 
 
 def _of_same_buyer_and_listing(chains: Chains, trade: Trade) -> Iterator[IndexedTrade]:

@@ -145,7 +145,7 @@ async def buyer_moves_and_the_old_host_returns(town):
 @simulated_test
 async def test_a_guests_old_node_neither_sends_nor_stores_messages_after_the_move(town):
     ina, moved, ben, lot = await buyer_moves_and_the_old_host_returns(town)
-    with pytest.raises(RefusedError, match="removed from your account"):
+    with pytest.raises(RefusedError, match="account has moved"):
         ina.write(ben, lot, "From an old bookmark")
     ben.write(ina, lot, "My address")
     (*_, stored) = ben.node.messenger.about(lot)
@@ -512,7 +512,7 @@ async def test_a_moved_buyer_is_not_told_that_their_own_reservation_went_to_some
 
 @pytest.mark.parametrize("movers", MOVERS, ids="-".join)
 @simulated_test
-async def test_a_continued_trade_is_notified_as_a_new_pickup_code_and_not_as_a_request(
+async def test_a_continued_trade_notifies_of_a_new_pickup_code_not_a_request_or_cancellation(
     town, movers
 ):
     _oak, anna, bo, old = await moved_during_a_trade(town, movers, is_accepted=True)
@@ -521,6 +521,8 @@ async def test_a_continued_trade_is_notified_as_a_new_pickup_code_and_not_as_a_r
     assert notice.trade == new.hex()
     requests = {each.trade for each in anna.service.notices.latest() if each.kind == "ask"}
     assert requests <= {old.id.hex()}
+    assert not notified(bo, "cancelled")
+    assert not notified(anna, "cancelled")
 
 
 @pytest.mark.parametrize("movers", MOVERS, ids="-".join)
