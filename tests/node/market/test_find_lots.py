@@ -49,6 +49,16 @@ async def test_synonyms_and_typos_find_their_listings_and_nothing_else() -> None
     assert {query: outcome for query, outcome in results.items() if any(outcome)} == {}
 
 
+async def test_most_searches_written_after_the_rules_find_all_their_listings() -> None:
+    table = Path(__file__).with_name("search_queries_unseen.txt").read_text("utf-8")
+    results = (await outcomes(table)).values()
+    complete = sum(not outcome.missed for outcome in results)
+    false_hits = sum(len(outcome.false_hits) for outcome in results)
+    print(f"{complete} of {len(results)} complete, {false_hits} false hits")
+    assert complete >= 36
+    assert false_hits <= 3
+
+
 def price(minor: int) -> dict[str, Any]:
     return {"minor": minor, "per_amount": 1, "currency": "EUR"}
 
