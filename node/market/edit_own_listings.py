@@ -166,7 +166,17 @@ class OwnOffers:
             UsageError: the edited listing is invalid.
         """
         async with self._chains.moving_stock:
+            if "amount" in changes:
+                await self._collect_released(self.first(lot))
             return await self._change(lot, changes)
+
+    async def _collect_released(self, first: bytes) -> None:
+        """Move released stock from an offer's earlier versions, so it is not added to an edit."""
+        for old, new in self._file.read().replaced.items():
+            stock = self._chains.reader.lot(bytes.fromhex(old))
+            if stock is not None and stock.remaining and self.first(stock.lot_id) == first:
+                with _skip_refused(stock.lot_id):
+                    await self._bring_back(stock.lot_id, bytes.fromhex(new))
 
     async def _change(self, lot: bytes, changes: Json) -> bytes:
         record = self._own(lot)

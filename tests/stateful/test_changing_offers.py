@@ -391,3 +391,14 @@ def test_editing_offers_during_trades_never_reserves_a_unit_twice() -> None:
     run_state_machine_as_test(  # type: ignore[no-untyped-call]  # Hypothesis gives it no types
         ChangingOffers, settings=settings(max_examples=examples(40), stateful_step_count=25)
     )
+
+
+def test_a_new_amount_includes_units_that_were_just_released_on_an_earlier_version() -> None:
+    state = ChangingOffers()
+    state.begin()
+    state.propose(taker=CYD, which=LAPTOP, amount=3, rounds=3)
+    state.edit(which=LAPTOP, minor=359)
+    state.cancel_trade(at=0, who=LAPTOP)
+    assert sorted(lot.remaining for lot in state.lots(LAPTOP)) == [3, 9]
+    state.change_quantity(which=LAPTOP, amount=7, renamed=False)
+    state.teardown()
