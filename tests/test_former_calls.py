@@ -29,18 +29,31 @@ REORDERED = {
 
 docs/reference/python-api.md lists the same classes.
 """
+EXCUSED_BY_ADAPTER = {"d79ec5fe": {"node.api.service:Service"}}
+"""The only functions whose adapter counts for a release. Other adapters serve earlier signatures.
+
+The snapshot omits the fields that `Service` inherits, and lists them under `RunningNode`.
+"""
 
 
 def rejects_old_arguments(now: Any, said: list[str], *, has_self: bool) -> bool:
-    """Return whether the current signature rejects the full or the minimal old argument list."""
+    """Return whether the current signature rejects the full or the minimal old argument list.
+
+    A parameter whose name starts with an underscore is private. If it is required, callers still
+    pass a value in its position, under any name.
+    """
     today = list(signature(now).parameters.values())[has_self:]
+    said = [
+        today[index].name if one.startswith("_") and index < len(today) else one
+        for index, one in enumerate(one for one in said if not re.fullmatch(r"_\w*\?", one))
+    ]
     placed = [one.rstrip("?") for one in said[: said.index("*") if "*" in said else None]]
     named = {one.rstrip("?") for one in said} - {"*"}
     needed = {one.name for one in today if one.default is Parameter.empty}
     if any(one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD) for one in today):
         return False
     return (
-        [one.name for one in today[: len(placed)]] != placed
+        [one.name for one in today[: len(placed)] if one.kind != one.KEYWORD_ONLY] != placed
         or bool(named - {one.name for one in today})
         or bool(needed - set(said))
     )
@@ -65,6 +78,8 @@ def test_every_released_function_signature_still_works_or_has_an_adapter(snapsho
             continue
         today = f"{found.__module__[7:]}:{found.__name__}{name[len(kind) :]}"
         told = _CHANGED_SIGNATURES.get(today, _CHANGED_SIGNATURES.get(f"{today}.__init__"))
+        if snapshot.stem in EXCUSED_BY_ADAPTER and place not in EXCUSED_BY_ADAPTER[snapshot.stem]:
+            told = None
         if isclass(found) and signature_adapters.FormerPart in found.__bases__:
             proxy = found.__name__
             told = _REPLACED_API_CLASSES.get(
@@ -86,6 +101,25 @@ def test_every_released_function_signature_still_works_or_has_an_adapter(snapsho
                 broken.append(place)
     assert not broken, "\n".join(broken)
     assert reordered == REORDERED.get(snapshot.stem, set())
+
+
+@pytest.mark.parametrize(
+    ("now", "released", "is_rejected"),
+    [
+        (lambda a, b=0, *, c=0: None, "a b?", False),
+        (lambda a: None, "a b?", True),
+        (lambda a, c: None, "a c?", True),
+        (lambda b, a: None, "a b", True),
+        (lambda a, *, c: None, "a c", True),
+        (lambda a: None, "a _cache? * _hook?", False),
+        (lambda renamed, b: None, "_ b", False),
+        (lambda a: None, "a _", True),
+    ],
+)
+def test_the_signature_check_protects_only_public_parameters(
+    now: Any, released: str, is_rejected: bool
+) -> None:
+    assert rejects_old_arguments(now, released.split(), has_self=False) is is_rejected
 
 
 def test_each_signature_adapter_supplies_all_required_arguments() -> None:

@@ -29,6 +29,8 @@ BEFORE_THE_RENAMING = {"ed8d3b1", "e0914400", "104725b2"}
 """The snapshots in which most modules have a path that is now deprecated."""
 CONDITIONAL = {("passby", "follow_parent")}
 """Names that exist only in a node's child processes."""
+LAZY = {("passby", "Client"), ("passby", "LocalError"), ("passby.ledger.schema", "migrations")}
+"""Current names that a module's `__getattr__` provides, without a warning."""
 
 
 def snapshot_names(path: Path) -> list[tuple[str, str]]:
@@ -53,8 +55,7 @@ def test_every_former_name_can_be_imported_from_its_old_module(path: Path) -> No
                 continue
         if ismodule(value):
             continue  # a moved module warns only on its first import
-        is_lazy = (module, name) in {("passby", "Client"), ("passby.ledger.schema", "migrations")}
-        has_moved = name not in vars(import_module(module)) and not is_lazy
+        has_moved = name not in vars(import_module(module)) and (module, name) not in LAZY
         # The module itself may have moved, which raises its own warning.
         texts = [str(one.message).removeprefix(f"{module} is ") for one in said]
         if has_moved != any(f".{name} is " in text for text in texts):

@@ -1,8 +1,10 @@
-"""Additions to the public interface need review, and no command, flag, setting or route is lost."""
+"""Additions to the public interface need review, and nothing that was released is lost."""
 
 from __future__ import annotations
 
+import json
 import warnings
+from importlib.util import find_spec
 from pathlib import Path
 from pkgutil import resolve_name
 
@@ -17,8 +19,9 @@ from scripts.public_names import (
     parse_entries,
     runtime_entries,
 )
+from tests.openapi.contract import breaking_changes, contract_of
 
-from passby.node.api.openapi import OpenApiFeature
+from passby.node.api.openapi import OpenApiFeature, openapi_document
 from passby.node.cli.command_lookup import command_at
 from passby.node.feature import route
 from passby.node.home import config
@@ -42,6 +45,9 @@ Delete them from tests/public_names/reviewed.list."""
 
 def is_lost(entry: Entry, current: set[Entry]) -> bool:
     """Return whether a released public name that is missing from `current` no longer works."""
+    if entry.kind == "module":
+        with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+            return find_spec(f"{entry.owner}.{entry.item}") is None
     if entry.kind != "member":
         return entry.kind in NEVER_REMOVED
     # The class may have been renamed, or the member may have moved to a base class.
@@ -60,7 +66,7 @@ def problems(current: set[Entry], promised: set[Entry], reviewed: set[Entry]) ->
     # An already released name may move to a private module and be re-exported, after a review.
     moved = {
         entry
-        for entry in re_exports & reviewed
+        for entry in re_exports & (reviewed | promised)
         if Entry("name", entry.owner, entry.item.rpartition(".")[2]) in promised
     }
     violations = {
@@ -81,6 +87,14 @@ def test_the_public_interface_matches_earlier_releases_plus_the_approved_additio
     if found := problems(current, read_entries("*.inventory"), read_entries("reviewed.list")):
         report = "\n\n".join(f"{advice}\n\n{lines}" for advice, lines in found.items())
         pytest.fail(report, pytrace=False)
+
+
+@pytest.mark.parametrize("snapshot", sorted(SNAPSHOTS.glob("*.json")), ids=lambda path: path.stem)
+def test_every_route_keeps_its_released_parameters_and_json_fields(snapshot: Path) -> None:
+    released = json.loads(snapshot.read_bytes())
+    assert len(released) > 500
+    if changes := breaking_changes(released, contract_of(openapi_document())):
+        pytest.fail("\n".join((REMOVED, "", *changes)), pytrace=False)
 
 
 # --- Tests of the check itself -------------------------------------------------------------------
@@ -203,6 +217,11 @@ def test_a_removed_member_is_reported_but_an_inherited_one_is_not() -> None:
     current = parse_entries("member passby.protocol.errors.LocalError: hint")
     promised = current | parse_entries(f"{owner}: args gone hint")
     assert problems(current, promised, set()) == {REMOVED: f"{owner}: gone"}
+
+
+def test_a_removed_module_is_reported_but_one_with_an_import_alias_is_not() -> None:
+    promised = parse_entries("module passby.node: gone zone")
+    assert problems(set(), promised, set()) == {REMOVED: "module passby.node: gone"}
 
 
 def test_an_approved_interface_addition_is_reported_as_stale_if_unused_or_already_released() -> (
