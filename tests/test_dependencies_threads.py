@@ -1,0 +1,27 @@
+"""Guests are threads of one process, so they share the libraries' lazily built state."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+from tests import concurrent_decoding
+from tests.concurrent_decoding import DECODERS, INNER, OUTER
+
+
+@pytest.mark.parametrize(
+    ("kind", "expected"),
+    [
+        ("struct", {"inner": INNER}),
+        ("generic_struct", {"inner": INNER}),
+        ("tagged_union", OUTER),
+        ("dataclass", {"inner": INNER}),
+        ("typed_dict", {"inner": INNER}),
+        ("named_tuple", [INNER]),
+    ],
+)
+def test_two_threads_can_decode_a_nested_type_for_the_first_time_at_once(kind, expected):
+    # A subprocess, because msgspec before 0.23 ends with SIGSEGV.
+    command = [sys.executable, "-P", concurrent_decoding.__file__, kind]
+    output = subprocess.check_output(command, text=True)
+    assert [*map(json.loads, output.splitlines())] == [[expected, expected]] * len(DECODERS)
