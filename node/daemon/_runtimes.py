@@ -20,6 +20,7 @@ from typing import ClassVar
 import trio
 
 from passby.node import installation
+from passby.node._wakeups.clock_jumps import clock_watcher
 from passby.node.daemon.logging_setup import log_to_stderr, set_log_level
 from passby.node.daemon.memory_tuning import keep_small
 from passby.node.daemon.restart_after_upgrade import UpgradeWatcher, remove_code_cache
@@ -121,9 +122,13 @@ class ThreadRuntime(Runtime):
         super().__init__(home, *instruments)
         self.is_stopping = False
         self._request_exit: Callable[[], None] = lambda: None
+        self._report_jump: Callable[[int], None] = lambda _skipped_ms: None
 
     def start_tasks(self, nursery: trio.Nursery, stop: StopRequest) -> None:  # noqa: ARG002
-        self._request_exit = partial(trio.lowlevel.current_trio_token().run_sync_soon, stop.exit)
+        run_soon, watcher = trio.lowlevel.current_trio_token().run_sync_soon, clock_watcher()
+        watcher.checks_itself = False
+        self._report_jump = partial(run_soon, watcher.report)
+        self._request_exit = partial(run_soon, stop.exit)
         if self.is_stopping:
             stop.exit()
 
@@ -132,6 +137,11 @@ class ThreadRuntime(Runtime):
         self.is_stopping = True
         with suppress(trio.RunFinishedError):
             self._request_exit()
+
+    def report_clock_jump(self, skipped_ms: int) -> None:
+        """Make the node check its deadlines. The process watches the clock for all its nodes."""
+        with suppress(trio.RunFinishedError):
+            self._report_jump(skipped_ms)
 
 
 def _disable_core_dumps() -> None:

@@ -17,6 +17,7 @@ from typing import Final
 import msgspec
 import trio
 
+from passby.node import _wakeups
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock, machine_clock
 from passby.node.home.atomic_files import PrivateFile
@@ -341,6 +342,7 @@ class Gate:
         self._file: PrivateFile[_SavedGate] = PrivateFile(path, _SavedGate, _SavedGate())
         self._anchors: frozenset[str] = frozenset()
         self._dirty = trio.Event()
+        self._changes = _wakeups.NetworkChanges()
         self.on_shut = Callbacks[Callable[[], None]]()
         """Callbacks to run after a new ban or a blocklist change, to drop refused peers."""
         self.on_opened = Callbacks[Callable[[], None]]()

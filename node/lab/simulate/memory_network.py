@@ -19,6 +19,7 @@ from typing import Final
 
 import trio
 
+from passby.node import _wakeups
 from passby.node.lab.simulate.memory_stream import (
     FaultInjector,
     MemoryStream,
@@ -204,6 +205,7 @@ class MemoryNetwork:
     def move(self, ip: str) -> None:
         """Change the node's IPv4 address, as ISPs do overnight, cutting all connections."""
         self._base_address = f"/ip4/{ip}/tcp/{_PORT}"
+        _wakeups.network_changes(self).addresses_changed()
         for link in list(self.links.values()):
             link.cut()
 
@@ -307,6 +309,7 @@ class MemoryNetwork:
             self._redialler.lost(peer)
 
     def _emit(self, event: NetEvent) -> None:
+        _wakeups.network_changes(self).peers_changed()
         with suppress(trio.WouldBlock, trio.ClosedResourceError, trio.BrokenResourceError):
             self._events_in.send_nowait(event)
 

@@ -20,6 +20,8 @@ from contextlib import suppress
 from typing import Final, NoReturn
 
 from passby.node import _machine
+from passby.node._wakeups.clock_jumps import JumpDetector
+from passby.node.clock import machine_clock
 from passby.node.daemon._thread_logs import ThreadLogs
 from passby.node.daemon.memory_tuning import GIVE_BACK_EVERY_S
 from passby.node.features.guest_hosting._isolation import isolate
@@ -77,6 +79,7 @@ class _Worker:
         """The number of checks that found a thread in the same round, or (with None) stopping."""
         self._wakeups, self._waker = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         self._exit_code: Exit | None = None
+        self._clock_jumps = JumpDetector(machine_clock, time.monotonic)
 
     def run(self) -> Exit:
         signal.set_wakeup_fd(self._waker, warn_on_full_buffer=False)
@@ -88,13 +91,15 @@ class _Worker:
             # This timer needs no GIL, so it also ends a worker in which one C call blocks all.
             with suppress(RuntimeError):  # the limit on threads is reached
                 faulthandler.dump_traceback_later(_BLOCKED_MAX_S, exit=True)
-            select.select([self._channel.fileno(), self._wakeups], [], [], CHECK_EVERY_S)
+            timeout_s = max(check_at_s - time.monotonic(), 0)
+            select.select([self._channel.fileno(), self._wakeups], [], [], timeout_s)
             with suppress(BlockingIOError):
                 os.read(self._wakeups, 4096)
             self._handle_requests()
             self._report_ended_threads()
             now_s = time.monotonic()
             if now_s >= check_at_s:
+                self._check_clock(late_s=now_s - check_at_s)
                 check_at_s = now_s + CHECK_EVERY_S
                 self._check_progress()
             if now_s >= trim_at_s:
@@ -139,6 +144,11 @@ class _Worker:
                 del self._threads[name]
         if ended:
             gc.collect()  # a node is full of reference cycles
+
+    def _check_clock(self, late_s: float) -> None:
+        if skipped_ms := self._clock_jumps.skipped_ms(late_s):
+            for thread in self._threads.values():
+                thread.runtime.report_clock_jump(skipped_ms)
 
     def _check_progress(self) -> None:
         previous, self._stalls = self._stalls, Counter()
