@@ -22,11 +22,11 @@ def country_of(cell: str) -> str | None:
 
 def currency_of(country: str) -> str | None:
     """Return the currency of a country, or None if it has none. Of several, it prefers its own."""
-    from babel.core import get_global
+    from babel import core  # importing `babel.core` first can deadlock with another thread
 
     codes: list[str] = [
         code
-        for code, _start, end, is_tender in get_global("territory_currencies").get(country, ())
+        for code, _start, end, is_tender in core.get_global("territory_currencies").get(country, ())
         if is_tender and end is None
     ]
     codes.sort(key=lambda code: not code.startswith(country))

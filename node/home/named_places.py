@@ -304,10 +304,10 @@ def around_zone(zone: str) -> Point | None:
 
     This determines in which country places are searched before the user has set a location.
     """
-    from babel.core import get_global
+    from babel import core  # importing `babel.core` first can deadlock with another thread
 
-    zone = get_global("zone_aliases").get(zone, zone)
-    country, town = get_global("zone_territories").get(zone, ""), zone.rpartition("/")[2]
+    zone = core.get_global("zone_aliases").get(zone, zone)
+    country, town = core.get_global("zone_territories").get(zone, ""), zone.rpartition("/")[2]
     if not country.isalpha():  # "Etc/UTC" has no location, although UTC is a code for Utrecht
         return None
     matches = search_places(f"{town.replace('_', ' ')}, {country_name(country)}", None, 1)
