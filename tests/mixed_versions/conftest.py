@@ -1,4 +1,7 @@
-"""Earlier releases, each extracted and imported once per test process."""
+"""Earlier releases, each extracted and imported once per test process.
+
+CI runs only the tests that use `latest_release`. Mark a test that needs an older one as `long`.
+"""
 
 from __future__ import annotations
 
@@ -28,8 +31,14 @@ def first_release(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release]
 
 
 @pytest.fixture(scope="session")
-def latest_release(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release]:
+def release_c55145d3(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release]:
+    """The last release without private purchases."""
     yield from _release("c55145d3", tmp_path_factory)
+
+
+@pytest.fixture(scope="session")
+def latest_release(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release]:
+    yield from _release("d79ec5fe", tmp_path_factory)
 
 
 @pytest.fixture(autouse=True)

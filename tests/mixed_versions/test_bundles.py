@@ -12,11 +12,11 @@ from passby.node.home.config import with_value
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports
 from passby.protocol.errors import LocalError
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 async def test_a_seller_on_an_older_release_gets_a_multi_item_request_from_an_offline_buyer(
-    latest_release, tmp_path
+    release_c55145d3, tmp_path
 ):
     ports = free_ports(2)
     hub, ann = (
@@ -24,7 +24,7 @@ async def test_a_seller_on_an_older_release_gets_a_multi_item_request_from_an_of
         for name, port in zip(("Hub", "Ann"), ports, strict=True)
     )
     ann.home.write_config(with_value(ann.home.config_path.read_text(), "page", "127.0.0.1:0"))
-    bo = OldReleaseNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
+    bo = OldReleaseNode(release_c55145d3, tmp_path / "bo", "Bo", "52.377,4.884")
     old, offer = bo.client, {"side": "offer", "unit": "H87", "amount": 1, "price": PRICE}
     with online(hub):
         link = hub.post("/v1/street/link", {"addresses": [f"127.0.0.1:{ports[0]}"]})["link"]

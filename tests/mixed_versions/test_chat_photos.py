@@ -14,15 +14,15 @@ from passby.geo.cells import cell_at, cell_text
 from passby.node.clock import machine_clock
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 async def test_an_older_node_shows_an_update_notice_instead_of_a_photo_and_can_keep_chatting(
-    latest_release, tmp_path
+    release_c55145d3, tmp_path
 ):
     cell, (port,) = cell_text(cell_at(52.375, 4.884)), free_ports(1)
     ann = LocalNode(tmp_path / "Ann", "Ann", cell, port, machine_clock())
-    bo = OldReleaseNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
+    bo = OldReleaseNode(release_c55145d3, tmp_path / "bo", "Bo", "52.377,4.884")
     new, old = ann.client, bo.client
     with online(ann):
         link = ann.post("/v1/street/link", {"addresses": [f"127.0.0.1:{port}"]})["link"]

@@ -21,7 +21,7 @@ from passby.node.clock import machine_clock
 from passby.node.home.data_directory import Home
 from passby.protocol.errors import LocalError
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 WARNING = "shows everyone, permanently, that you bought it"
 
@@ -47,9 +47,9 @@ def owners(node: Client, lot: str) -> int:
 
 
 async def test_an_older_node_can_buy_a_privately_bought_item_but_gets_no_history_for_it(
-    latest_release, tmp_path, capsys
+    release_c55145d3, tmp_path, capsys
 ):
-    cleo = OldReleaseNode(latest_release, tmp_path / "old", "Cleo", "52.376,4.884")
+    cleo = OldReleaseNode(release_c55145d3, tmp_path / "old", "Cleo", "52.376,4.884")
     async with cleo.running():
         with connected_pair(tmp_path, "Ann", "Bo") as (anna, bo):
             ann_api, bo_api = (Client(Home.open(node.path), "") for node in (anna, bo))
@@ -75,5 +75,5 @@ async def test_an_older_node_can_buy_a_privately_bought_item_but_gets_no_history
             for node in (ann_api, bo_api, old):
                 assert [peer["score"] for peer in node.call("GET", "/v1/peers")["peers"]] == [0, 0]
     assert not cleo.logged_problems()
-    assert latest_release.audit(cleo.ledger, machine_clock()).exit_code == 0
+    assert release_c55145d3.audit(cleo.ledger, machine_clock()).exit_code == 0
     assert audit_ledger(cleo.ledger, machine_clock()).findings == []

@@ -26,7 +26,7 @@ from passby.node.api.client import Client
 from passby.node.clock import machine_clock
 from passby.node.home.data_directory import Home
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 ROWS = 39
 

@@ -71,6 +71,7 @@ def assert_survives_interruptions(original, scratch):
     check(left_by_kills(scratch, "back"))
 
 
+@pytest.mark.long
 async def test_formats_1_and_2_migrate_without_loss(release, tmp_path, home):  # noqa: F811
     old = OldReleaseNode(release, tmp_path / "old", "Bo", "52.377,4.884")
     async with old.running():
@@ -89,14 +90,14 @@ async def test_formats_1_and_2_migrate_without_loss(release, tmp_path, home):  #
                 assert text in str(await api.get(f"/v1/{route}"))
 
 
+@pytest.mark.long
 def test_format_3_migration_survives_interruptions(tmp_path, home):  # noqa: F811
     assert_survives_interruptions(SampleNode(tmp_path).home.path, home)
 
 
-def test_undoing_an_upgrade_keeps_newer_user_data_readable_by_the_latest_release(
-    latest_release, tmp_path
-):
-    old, new = SampleNode(tmp_path, latest_release.sources), SampleNode(tmp_path)
+@pytest.mark.long
+def test_undoing_an_upgrade_keeps_newer_user_data_readable_by_c55145d3(release_c55145d3, tmp_path):
+    old, new = SampleNode(tmp_path, release_c55145d3.sources), SampleNode(tmp_path)
     with new.running():
         new.unlock()
         new.post("/v1/places", name="Piano teacher", place="52.37,4.88")

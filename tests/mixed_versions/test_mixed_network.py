@@ -25,7 +25,7 @@ from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.node_cluster import SimulatedCluster, simulate
 from passby.node.trade import handover
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 HOUR_S = 3600
 PRICE = {"per_amount": 1, "currency": "EUR"}

@@ -15,18 +15,18 @@ from passby.geo.cells import cell_at, cell_text
 from passby.node.clock import machine_clock
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 async def test_an_older_and_a_current_node_agree_on_trades_without_being_online_together(
-    latest_release, tmp_path
+    release_c55145d3, tmp_path
 ):
     cell, ports = cell_text(cell_at(52.375, 4.884)), free_ports(2)
     hub, ann = (
         LocalNode(tmp_path / name, name, cell, port, machine_clock())
         for name, port in zip(("Hub", "Ann"), ports, strict=True)
     )
-    bo = OldReleaseNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
+    bo = OldReleaseNode(release_c55145d3, tmp_path / "bo", "Bo", "52.377,4.884")
     new, old = ann.client, bo.client
 
     def wait_until_stored(node):
@@ -94,5 +94,5 @@ async def test_an_older_and_a_current_node_agree_on_trades_without_being_online_
                     wait_until_listed(node, path, "SETTLED")
     assert not bo.logged_problems()
     clean = AuditResult(chains=3, trades=2, exit_code=0, findings=[])
-    assert latest_release.audit(bo.ledger, machine_clock()) == clean
+    assert release_c55145d3.audit(bo.ledger, machine_clock()) == clean
     assert audit_ledger(ann.home.database_path, machine_clock()) == clean

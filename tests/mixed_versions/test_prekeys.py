@@ -12,11 +12,11 @@ from passby.node.home._persistent_maps import LazyMaps
 from passby.node.home._state import database
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 async def test_an_older_node_forwards_and_stores_messages_encrypted_to_a_prekey(
-    latest_release, tmp_path
+    release_c55145d3, tmp_path
 ):
     cell = cell_text(cell_at(52.375, 4.884))
     ann, ben = (
@@ -25,7 +25,7 @@ async def test_an_older_node_forwards_and_stores_messages_encrypted_to_a_prekey(
     )
     for node in (ann, ben):
         node.home.change_setting("tell", "false")  # so that they never connect to each other
-    hub = OldReleaseNode(latest_release, tmp_path / "hub", "Hub", "52.377,4.884")
+    hub = OldReleaseNode(release_c55145d3, tmp_path / "hub", "Hub", "52.377,4.884")
 
     def reply(text, state):
         (thread,) = wait_for("the chat", lambda: ann.get("/v1/threads")["threads"])

@@ -28,7 +28,7 @@ from passby.protocol.direct_messages import DeviceRequest, DeviceResponse, Messa
 from passby.protocol.limits import ORDER_MAX
 from passby.protocol.trade import Trade, TradeState
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 HOUR_MS, DAY_MS, DAY_S = 3_600_000, 86_400_000, 86_400
 NEXT_STREET = cell_at(52.381, 4.884)

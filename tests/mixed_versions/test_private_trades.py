@@ -16,7 +16,7 @@ from passby.geo.cells import cell_at, cell_text
 from passby.node.clock import machine_clock
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 NEW, OLD = ("Nina", "Noah", "Nora"), ("Olga", "Omar", "Otto")
 
@@ -42,14 +42,14 @@ def sell(seller, buyer):
 
 
 async def test_buyer_and_price_are_hidden_from_others_only_if_both_parties_run_the_new_version(
-    latest_release, tmp_path
+    release_c55145d3, tmp_path
 ):
     cell = cell_text(cell_at(52.375, 4.884))
     new = [
         LocalNode(tmp_path / name, name, cell, port, machine_clock())
         for name, port in zip(NEW, free_ports(3), strict=True)
     ]
-    old = [OldReleaseNode(latest_release, tmp_path / name, name, "52.377,4.884") for name in OLD]
+    old = [OldReleaseNode(release_c55145d3, tmp_path / name, name, "52.377,4.884") for name in OLD]
     nodes = {name: node.client for name, node in zip(NEW + OLD, new + old, strict=True)}
     async with AsyncExitStack() as stack:
         for node in new:
@@ -71,7 +71,7 @@ async def test_buyer_and_price_are_hidden_from_others_only_if_both_parties_run_t
             assert {peer["score"] for peer in node.call("GET", "/v1/peers")["peers"]} == {0}
     assert not any(node.logged_problems() for node in old)
     # The other nodes may have stopped in the middle of a trade in which they took no part.
-    assert latest_release.audit(old[2].ledger, machine_clock())[1:] == (4, 0, [])
+    assert release_c55145d3.audit(old[2].ledger, machine_clock())[1:] == (4, 0, [])
     assert audit_ledger(new[2].home.database_path, machine_clock())[1:] == (4, 0, [])
-    assert latest_release.audit(old[0].ledger, machine_clock()).exit_code == 0
+    assert release_c55145d3.audit(old[0].ledger, machine_clock()).exit_code == 0
     assert audit_ledger(new[0].home.database_path, machine_clock()).exit_code == 0

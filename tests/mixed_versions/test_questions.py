@@ -17,7 +17,7 @@ from passby.node.web.http_base import make_environment
 from passby.node.web.pages.messages import talk_of
 from passby.node.web.request_context import RequestContext
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 async def test_an_older_seller_refuses_a_question_without_a_penalty_but_can_chat_about_the_trade(

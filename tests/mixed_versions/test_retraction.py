@@ -1,4 +1,4 @@
-"""The latest release stores a retraction without applying it, and applies it after an upgrade."""
+"""Release c55145d3 stores a retraction without applying it, and applies it after an upgrade."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import SqliteStore
 from passby.node.clock import machine_clock
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 async def test_an_older_node_keeps_the_text_of_a_retracted_listing_until_it_is_upgraded(
-    latest_release, tmp_path
+    release_c55145d3, tmp_path
 ):
     ann, cleo = (Neighbour(tmp_path / name, name, "52.375,4.884") for name in ("Ann", "Cleo"))
-    bo = OldReleaseNode(latest_release, tmp_path / "bo", "Bo", "52.377,4.884")
+    bo = OldReleaseNode(release_c55145d3, tmp_path / "bo", "Bo", "52.377,4.884")
 
     def old(path):
         return bo.client.call("GET", path)
@@ -53,7 +53,7 @@ async def test_an_older_node_keeps_the_text_of_a_retracted_listing_until_it_is_u
             ann.code("down")
             cleo.code("down")
     assert not bo.logged_problems()
-    assert latest_release.audit(bo.ledger, machine_clock())[2:] == (0, [])
+    assert release_c55145d3.audit(bo.ledger, machine_clock())[2:] == (0, [])
 
     upgraded = copy(ann)
     upgraded.path = bo.home.path
@@ -68,10 +68,10 @@ async def test_an_older_node_keeps_the_text_of_a_retracted_listing_until_it_is_u
     assert audit_ledger(bo.ledger, machine_clock())[2:] == (0, [])
 
 
-def test_both_versions_audit_malformed_retractions_alike(latest_release, tmp_path):
+def test_both_versions_audit_malformed_retractions_alike(release_c55145d3, tmp_path):
     path, records = tmp_path / "passby.db", [record for record, _ in vectors()]
     with closing(SqliteStore(path)) as store:
         store.commit([admit(store.view(records), records, SignatureCheck.EACH)], durable=True)
     result = audit_ledger(path, machine_clock())
     assert result.exit_code == 0
-    assert latest_release.audit(path, machine_clock()) == result
+    assert release_c55145d3.audit(path, machine_clock()) == result

@@ -15,7 +15,7 @@ from tests.node.street import street
 from passby.ledger.damage_scan import LedgerState
 from passby.ledger.store_types import id8
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 async def list_eggs(seller: OldReleaseNode) -> bytes:

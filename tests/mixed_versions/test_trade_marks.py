@@ -18,7 +18,7 @@ from passby.node.trust.reputation import rate
 from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import TradeState
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 DAY_MS, DAY_S = 86_400_000, 86_400
 EGGS: dict[str, Any] = {

@@ -13,7 +13,7 @@ from tests.node.street import HOME, Household, street
 
 from passby.node.participant import NETWORK_ID
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 async def test_an_older_node_orders_goods_priced_per_pound_and_ignores_listings_in_millimetres(
