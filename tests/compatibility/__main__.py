@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 _BASELINES: Final = {
     "104725b2": ("scenario.txt",),
     "c55145d3": ("scenario.txt", "scenario_c55145d3.txt"),
+    "d79ec5fe": ("scenario.txt", "scenario_c55145d3.txt", "scenario_d79ec5fe.txt"),
 }
 """The commits to compare with, and the files that make up the scenario of each."""
 _HERE: Final = Path(__file__).parent

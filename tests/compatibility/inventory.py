@@ -46,6 +46,7 @@ if __name__ == "__main__":
     commands = [
         description
         for name in (*COMMANDS, *UNLISTED)
+        if not name.startswith("_")  # such a command has only a documented path
         for description in _describe(name, passby.get_command(context, name))
     ]
     examples = [
