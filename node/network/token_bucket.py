@@ -29,6 +29,12 @@ class Bucket:
         self._tokens -= count
         return True
 
+    def _ready_s(self) -> float:
+        """Return the time from which one token can be taken, rounded up."""
+        if self._tokens >= 1:
+            return self._at_s
+        return self._at_s + (1 - self._tokens) / self._rate_per_s + 0.001
+
 
 class Buckets(Generic[K]):
     """A rate limiter with one token bucket per key, for at most `most` keys.
@@ -52,3 +58,8 @@ class Buckets(Generic[K]):
                 self._of.popitem(last=False)
             bucket = self._of[key] = Bucket(self._rate_per_s, self._burst, now_s)
         return bucket.take(now_s, count)
+
+    def _ready_s(self, key: K) -> float:
+        """Return the time from which one token can be taken for `key`."""
+        bucket = self._of.get(key)
+        return float("-inf") if bucket is None else bucket._ready_s()  # noqa: SLF001 - same module

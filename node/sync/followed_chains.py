@@ -122,6 +122,8 @@ class FollowedChains:
         """Called with the authors for which the result of `wanted_to` may have changed."""
         self.on_spoken = Callbacks[Callable[[Sequence[bytes]], None]]()
         """Called with authors who became active in more cells without a change of their head."""
+        self._on_routes = Callbacks[Callable[[], None]]()
+        """Called when `route_cells` or `planned_cells` may have changed."""
         self._scope = self._make_scope()
         self._read_activity()
         chains.on_heads(self._on_heads)
@@ -185,15 +187,22 @@ class FollowedChains:
         `SCOPE_CELLS_MAX` are ignored.
         """
         self._route_cells = frozenset(islice(cells, SCOPE_CELLS_MAX - len(self._home_cells)))
-        self._update_scope()
+        self._routes_changed()
 
     def host(self, cells: Iterable[int]) -> None:
         """Also replicate the cells that hosted guests need, replacing the previous guest cells.
 
         A guest's node has no other peer than its host. At most `_GUEST_CELLS_MAX` cells are taken.
         """
-        self._guest_cells = frozenset(sorted(set(cells) - self._home_cells)[:_GUEST_CELLS_MAX])
+        guest_cells = frozenset(sorted(set(cells) - self._home_cells)[:_GUEST_CELLS_MAX])
+        if guest_cells != self._guest_cells:
+            self._guest_cells = guest_cells
+            self._routes_changed()
+
+    def _routes_changed(self) -> None:
         self._update_scope()
+        for callback in self._on_routes:
+            callback()
 
     def introduced(self, peer: PeerId, author: bytes | None) -> None:
         """Record the device key that a peer claims. Pass None when the peer has disconnected."""
