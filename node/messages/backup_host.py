@@ -22,6 +22,7 @@ from typing import Final
 import trio
 
 from passby.node import _community
+from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.home.atomic_files import (
     files_in,
@@ -188,6 +189,8 @@ class BackupKeeper:
         if not self.store.has_room(request):
             if is_guests:
                 self._community.refused_backups.add(certificate.device)
+                for callback in self.store._on_refused:  # noqa: SLF001 - same module
+                    callback()
             return KeepStatus.NOT_NOW
         self._community.refused_backups.discard(certificate.device)
         return KeepStatus.NOT_NOW if self._is_busy() else KeepStatus.SEND
@@ -274,6 +277,8 @@ class BackupStore:
         _partners: _community.Community | None = None,
         _is_revoked: Callable[[bytes], bool] = lambda _device: False,
     ) -> None:
+        self._on_refused = Callbacks[Callable[[], None]]()
+        """Called when there was no room for a guest's backup."""
         self._is_revoked = _is_revoked
         self._community = _partners or _community.Community()
         self._path = path
