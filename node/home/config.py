@@ -165,7 +165,7 @@ AT_ONCE: Final = frozenset(
     {
         *("language", "page_language", "theme", "place", "pay_to", "page_home", "hints", "pool"),
         *("notify", "notify_command", "notify_quiet", "fits_alerts", "public_addresses"),
-        *("map_tiles", "tile_server", "tile_attribution", "tile_contact"),
+        *("map_tiles", "tile_server", "tile_attribution", "tile_contact", "stock_folder"),
         *("public_discovery", "discovery_servers", "ntfy", "ntfy_auth", "ntfy_details"),
     }
 )

@@ -54,6 +54,7 @@ class ImportsFeature(NodeFeature):
     """Serves the import routes and keeps listings in sync with imported and watched files."""
 
     def __init__(self, node: Service) -> None:
+        from passby.node import _wakeups
         from passby.node.features.imports.import_undo import ImportUndo
         from passby.node.features.imports.listing_sync import StockFiles
         from passby.node.features.imports.name_prefetch import NamePrefetcher
@@ -74,14 +75,17 @@ class ImportsFeature(NodeFeature):
         node.lots.keep = self._sync_rows
         node.lost_device.on_listed_again.append(self._stock.follow)
         node.tasks["name prefetching"] = self._prefetcher.run
-        node.tasks["the watched folders"] = WatchedFolders(
+        folders = WatchedFolders(
             home.config,
             self._stock,
             participant.clock,
             OwnPlaces.of(home).cell_of,
             node.pictures.add,
             self._notify_withheld,
-        ).run
+        )
+        folders._settings_changed = wakeup = _wakeups.Wakeup()  # noqa: SLF001 - not public
+        node.on_settings.append(wakeup.set)
+        node.tasks["the watched folders"] = folders.run
 
     @route("POST /v1/imports")
     async def begin(

@@ -24,6 +24,8 @@ from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
+    from passby.node import _wakeups
+
     # The readers take 3 MiB, and most nodes never read a file, so they are imported on first use.
     from passby.node.features.imports.readers import BadRow
 
@@ -103,12 +105,18 @@ class WatchedFolders:
         self._clock = clock
         self._last_stamps: dict[Path, FileStamp] = {}
         self._imported: dict[Path, tuple[FileStamp, int]] = {}
+        self._settings_changed: _wakeups.Wakeup | None = None
+        """If the owner reports changes of the settings, nothing is polled without a folder."""
 
     async def run(self) -> None:
         """Poll the watched folder every `STOCK_LOOK_S` seconds until cancelled."""
         while True:
             try:
                 await self.poll()
+                if self._settings_changed and self._config().stock_folder is None:
+                    self._stock.watched = frozenset()  # it may have been unset during the poll
+                    await self._settings_changed.wait()
+                    continue
             except LocalError as error:
                 log.warning("the stock folder: %s %s", error.message, error.hint)
             await trio.sleep(STOCK_LOOK_S)
