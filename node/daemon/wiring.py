@@ -203,6 +203,7 @@ def make_service(
         offers_max=config.offers_max,
     )
     service.on_settings.append(update_contact_details)
+    service.on_settings.append(service.teller._recheck_quiet)  # noqa: SLF001 - not public
     return service
 
 

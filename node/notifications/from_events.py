@@ -20,6 +20,7 @@ import trio
 
 from passby.ledger.frame_ingest import AffectedRecords
 from passby.ledger.open_lots import cell_until, said_in
+from passby.node import _wakeups
 from passby.node.idle_scheduling import collect_in_slices
 from passby.node.market import _retractions
 from passby.node.market.ended_listings import ended
@@ -68,7 +69,9 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.trade import Leg, Trade
 
 NEWS_LOOK_S: Final = 600
-"""Seconds between checks for approaching deadlines. A delay of ten minutes is acceptable."""
+"""Minimum seconds between the checks for changes that are not urgent."""
+_LOOK_AHEAD_MS: Final = 24 * 3_600_000
+"""Longest time between checks. A gap of `OFFER_ENDS_MS` therefore means an absence."""
 _EXPIRIES_MAX: Final = 50
 """Number of the most recently published ended listings that are checked after an absence."""
 _WITH_AGREEMENT_MS: Final = 2000
@@ -92,8 +95,18 @@ class NotificationProducer:
         """Maps the id of each accepted purchase of the user to the original ids of its offers."""
         self._late_purchases = _late_purchases.LatePurchases(node, book)
         self._checked_ms = 0
-        self._moved = trio.Event()
-        """Set when other people's offers may have changed, to trigger an early re-check."""
+        self._changed = _wakeups.Wakeup()
+        """Set by anything that can affect a check, or that leaves the store unsaved."""
+        self._moved = _wakeups.Wakeup()
+        """Set in addition when other people's offers may have changed, for an early check."""
+        self._has_moved = False
+        node.chains.on_heads(self._changed.set)
+        node.market.on_added(self._changed.set)
+        node.market.changed.on_left(self._changed.set)
+        node.messenger.on_stored(self._changed.set)
+        node.trading.own_trades.on_trade(self._changed.set)
+        node.blocked_authors.on_changed(self._changed.set)
+        book._on_unsaved(self._changed.set)  # noqa: SLF001 - not public
         node.trading.own_trades.on_trade(self.see_trade)
         node.chains.on_revoked(self._on_revoked)
         node.trading.failed_trades.on_ended(self._on_ending)
@@ -104,17 +117,27 @@ class NotificationProducer:
         self._retractions.before_erasing(self._forget_listings)
 
     async def run(self) -> None:
-        """Notify of unread messages, then poll for offer changes and deadlines until cancelled."""
+        """Notify of unread messages, then of offer changes and deadlines, until cancelled."""
         for stored in sorted(self._node.messenger.every(), key=lambda stored: stored.message.at_ms):
             if stored.unread:
                 self._on_message(stored.message)
         while True:
+            started_ms = self._node.clock()
+            if not self._node.market.is_whole:
+                self._changed.set()
             await self._add_state_notices()
             await self._book.try_save()
-            with trio.move_on_after(NEWS_LOOK_S):
-                await self._moved.wait()
-                await trio.sleep(LOT_SETTLES_S)
-            self._moved = trio.Event()
+            rested_s = trio.current_time() + NEWS_LOOK_S
+            due_ms = _next_reminder_ms(self._node, started_ms)
+            await self._changed.wait_until(self._node.clock, due_ms)
+            await self._moved.wait_until(self._node.clock, due_ms, rested_s)
+            await trio.sleep(LOT_SETTLES_S)
+            self._moved, self._has_moved = _wakeups.Wakeup(), False
+
+    def _check_soon(self) -> None:
+        self._has_moved = True
+        self._moved.set()
+        self._changed.set()
 
     async def _add_state_notices(self) -> None:
         with use_catalogue(self._language):
@@ -578,16 +601,16 @@ class NotificationProducer:
                     notice = review_notice(self._node, self._book, entry.body.refs[0], rater)
                 if notice is not None:
                     self._book.add(notice)
-        if any(record.entry.body.stock for record in records) and not self._moved.is_set():
+        if any(record.entry.body.stock for record in records) and not self._has_moved:
             recipients = {stored.message.to for stored in self._node.messenger.every()}
             if any(record.entry.author in recipients for record in records):
-                self._moved.set()
+                self._check_soon()
 
     def _on_erased(self, entry: Entry) -> None:
         """Delete notifications that may quote an erased entry, such as a name or a note."""
         if not self._retractions.is_erasing(entry.id):
             self._book.forget(entry.author.hex(), entry.id.hex())
-        self._moved.set()
+        self._check_soon()
 
     async def _forget_listings(self, listings: Sequence[Record]) -> None:
         ids = {listing.entry.id for listing in listings}
@@ -597,7 +620,7 @@ class NotificationProducer:
         await self._book.try_save()
 
     async def _on_bulk_ingest(self, _places: AffectedRecords) -> None:
-        self._moved.set()
+        self._check_soon()
 
 
 def _is_paid_last(leg: Leg) -> bool:
@@ -764,6 +787,20 @@ def ends_soon(node: Participant) -> Iterator[Notice]:
         yield _make_notice(node, "ends", lot.id, text, str(lot.until_ms))
     for trade in node.trading.own_trades.open():
         yield from _deadline_notices(node, trade, now_ms)
+
+
+def _next_reminder_ms(node: Participant, now_ms: int) -> int:
+    """Return when `ends_soon` may next yield more than at `now_ms`, within `_LOOK_AHEAD_MS`."""
+    after_ms = now_ms + OFFER_ENDS_MS
+    expiring = node.market.own_expiring(after_ms, after_ms + _LOOK_AHEAD_MS)
+    times_ms = [lot.until_ms - OFFER_ENDS_MS for lot in islice(expiring, NOTICES_KEPT_MAX)]
+    if len(times_ms) == NOTICES_KEPT_MAX:
+        times_ms = [now_ms + NEWS_LOOK_S * 1000]  # cheaper than reading all of a shop's listings
+    for trade in node.trading.own_trades.open():
+        back_by_ms = node.trading.views.of(trade).agreement.dates.back_by_ms
+        times_ms.append(trade.respond_by_ms - ANSWER_DUE_MS)
+        times_ms.extend(due_ms - LOAN_DUE_MS for due_ms in back_by_ms.values())
+    return min([now_ms + _LOOK_AHEAD_MS, *(at_ms for at_ms in times_ms if at_ms > now_ms)])
 
 
 def _deadline_notices(node: Participant, trade: Trade, now_ms: int) -> Iterator[Notice]:

@@ -301,6 +301,7 @@ class NoticeStore:
         self._added = trio.Event()
         self.on_added = Callbacks[Callable[[Notice], None]]()
         """Callbacks that are called with each newly added notification."""
+        self._on_unsaved = Callbacks[Callable[[], None]]()
 
     def is_news(self, at_ms: int) -> bool:
         """Return whether an event at `at_ms` (Unix milliseconds) is recent enough to notify."""
@@ -314,7 +315,7 @@ class NoticeStore:
         """Record that the user has seen these steps of a trade."""
         for key in notice_ids:
             self._notices[key] = msgspec.structs.replace(self._notices[key], unread_in="")
-            self._is_saved = False
+            self._mark_unsaved()
 
     def knows(self, notice_id: str) -> bool:
         return notice_id in self._known_ids
@@ -330,7 +331,7 @@ class NoticeStore:
         if not notice.told and notice.at_ms <= self.seen_ms:
             # The event preceded the user's last view, but its notification did not.
             notice = msgspec.structs.replace(notice, at_ms=self.seen_ms + 1)
-        self._is_saved = False
+        self._mark_unsaved()
         self._known_ids.update(dict.fromkeys((notice.id, *also)))
         while len(self._known_ids) > NOTICES_KNOWN_MAX:
             del self._known_ids[next(iter(self._known_ids))]
@@ -360,21 +361,21 @@ class NoticeStore:
         """
         notice = self._notices.pop(notice_id, None)
         if notice is not None:
-            self._is_saved = False
+            self._mark_unsaved()
             if can_recur or not notice.told:
                 self._known_ids.pop(notice_id, None)
 
     def delete(self, notice_id: str) -> None:
         """Delete a notification. Unlike after `retract`, it is never added again."""
         if self._notices.pop(notice_id, None) is not None:
-            self._is_saved = False
+            self._mark_unsaved()
 
     def forget(self, author: str, trade: str) -> None:
         """Delete the notifications caused by `author` and those about `trade` (both in hex).
 
         Their ids are still remembered, so the notifications are not created again.
         """
-        self._is_saved = False
+        self._mark_unsaved()
         self._notices = {
             notice.id: notice
             for notice in self._notices.values()
@@ -389,7 +390,7 @@ class NoticeStore:
         for notice in self.latest():
             if notice.lot in lots or (notice.who in authors and not (notice.lot or notice.trade)):
                 del self._notices[notice.id]
-                self._is_saved = False
+                self._mark_unsaved()
 
     def latest(self) -> list[Notice]:
         """Return all stored notifications, newest first."""
@@ -439,7 +440,7 @@ class NoticeStore:
         newer = (
             [] if shown is None else list(takewhile(lambda notice: notice.id not in shown, latest))
         )
-        self._is_saved = False
+        self._mark_unsaved()
         # A notification that `add` has postdated can be a millisecond ahead of the clock.
         now_ms = self._clock()
         if any(notice.at_ms == now_ms + 1 for notice in latest[len(newer) :]):
@@ -452,7 +453,7 @@ class NoticeStore:
         """Record that the user has followed a notification's link. Return it, or None if gone."""
         notice = self._notices.get(notice_id)
         if notice is not None:
-            self._is_saved = False
+            self._mark_unsaved()
             self._notices[notice_id] = msgspec.structs.replace(
                 notice, opened=True, told=True, unread_in=""
             )
@@ -489,7 +490,7 @@ class NoticeStore:
             try:
                 await in_thread(self._file.write, state)
             except LocalError:
-                self._is_saved = False
+                self._mark_unsaved()
                 raise
 
     async def try_save(self) -> bool:
@@ -504,6 +505,11 @@ class NoticeStore:
             )
             return False
         return True
+
+    def _mark_unsaved(self) -> None:
+        self._is_saved = False
+        for callback in self._on_unsaved:
+            callback()
 
     def _mark_delivered(self, notices: list[Notice]) -> None:
         self._is_saved = self._is_saved and not notices

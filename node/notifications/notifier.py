@@ -15,13 +15,14 @@ import signal
 import sys
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import aclosing, suppress
-from datetime import datetime
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote
 
 import trio
 
+from passby.node import _wakeups
 from passby.node.home.config import Config
 from passby.node.notifications.notice_store import Notice, NoticeStore, notification_payload
 from passby.node.parsing.json_value import Json
@@ -40,10 +41,9 @@ TELL_PAUSE_S: Final = 5.0
 A notification about a route ends the pause, because the user may be about to pass the place.
 """
 QUIET_LOOK_S: Final = 60
-"""Seconds between checks whether the quiet hours have ended.
-
-Polling is used instead of one long timer because the machine may be suspended in the meantime.
-"""
+"""Seconds between retries on a full disk, and between checks of quiet hours with no known end."""
+_MINUTE_MS: Final = 60_000
+_DAY_MS: Final = 24 * 3_600_000
 DESKTOP_LOOK_S: Final = 30
 """Seconds before the first retry of notifications that failed because no desktop was running.
 
@@ -86,6 +86,10 @@ class Notifier:
         self._read_config = config
         self._last_valid_config = config()
         self._pause_s = pause_s
+        self._clock = book._clock  # noqa: SLF001 - not public
+        self._quiet_wakeups: set[_wakeups.Wakeup] = set()
+        """One for each task that waits for the end of the quiet hours."""
+        book.on_added(self._recheck_quiet)
         self._delivery_lock = trio.Lock()
         self._desktop = Desktop()
         self._missed: set[str] = set()
@@ -120,9 +124,7 @@ class Notifier:
                 retry_s = min(2 * retry_s, DESKTOP_LOOK_MAX_S) if self._missed else DESKTOP_LOOK_S
                 continue
             await trio.sleep(GATHER_S)
-            while self.is_quiet():  # poll, because the wall clock triggers no event
-                await self._book.try_save()
-                await trio.sleep(QUIET_LOOK_S)
+            await self._wait_while_quiet()
             # Deliver only if the store is writable. Otherwise the same notifications would be
             # repeated for ever.
             if await self._book.try_save():
@@ -131,6 +133,22 @@ class Notifier:
                     await self.tell(notices)
             with trio.move_on_after(self._pause_s):
                 await self._book.wait("route")
+
+    async def _wait_while_quiet(self) -> None:
+        """Return when the quiet hours are over. Notifications that are held back are saved."""
+        self._quiet_wakeups.add(wakeup := _wakeups.Wakeup())
+        try:
+            while (end_ms := _quiet_end_ms(self._clock(), self._config.notify_quiet)) is not None:
+                is_saved = await self._book.try_save()
+                retry_s = math.inf if is_saved else trio.current_time() + QUIET_LOOK_S
+                if await wakeup.wait_until(self._clock, end_ms, retry_s):
+                    await trio.sleep(GATHER_S)
+        finally:
+            self._quiet_wakeups.remove(wakeup)
+
+    def _recheck_quiet(self, _change: Notice | Config) -> None:
+        for wakeup in self._quiet_wakeups:
+            wakeup.set()
 
     async def _retry_missed(self) -> None:
         """Retry the notifications that found no desktop earlier and that the user has not seen."""
@@ -202,10 +220,24 @@ class Notifier:
     def is_quiet(self) -> bool:
         """Return whether the local time is within the user's configured quiet hours."""
         hours = self._config.notify_quiet
-        return hours is not None and is_within(datetime.now().astimezone(), hours)
+        return hours is not None and is_within(_local_time(self._clock()), hours)
 
     # Deprecated alias.
     ways = enabled_channels
+
+
+def _local_time(at_ms: int) -> datetime:
+    return datetime.fromtimestamp(at_ms / 1000, UTC).astimezone()
+
+
+def _quiet_end_ms(now_ms: int, hours: str | None) -> int | None:
+    """Return when the quiet hours end, at most a day ahead, or None if it is not quiet now."""
+    if hours is None or not is_within(_local_time(now_ms), hours):
+        return None
+    # Try each minute, because daylight saving can skip or repeat the time at which they end.
+    minutes_ms = range(now_ms - now_ms % _MINUTE_MS, now_ms + _DAY_MS, _MINUTE_MS)
+    ends_ms = (at_ms for at_ms in minutes_ms if not is_within(_local_time(at_ms), hours))
+    return next(ends_ms, minutes_ms.stop)
 
 
 def is_within(now: datetime, hours: str) -> bool:

@@ -51,6 +51,7 @@ class PushFeature(NodeFeature):
         phones.is_unseen = ntfy.is_unseen = lambda notice_id: any(
             notice.id == notice_id for notice in node.notices.unseen()
         )
+        phones._wait_while_quiet = ntfy._wait_while_quiet = node.teller._wait_while_quiet  # noqa: SLF001 - not public
         node.tasks["retrying ntfy"] = lambda: ntfy.run(
             node.config, clock, node.teller.is_quiet, lambda: bool(node.notices.unseen())
         )

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 from http import HTTPStatus
 from typing import Final, NamedTuple
 from urllib.parse import quote
@@ -67,6 +68,8 @@ class NtfySender:
         self._queue: tuple[Alert | None, ...] = ()
         """The alerts that the next retry sends."""
         self._sending = trio.Lock()
+        self._wait_while_quiet: Callable[[], Awaitable[None]] = partial(trio.sleep, QUIET_LOOK_S)
+        """Returns when `is_quiet` may have changed. The node replaces it with an exact wait."""
         self.is_unseen: Callable[[str], bool] = lambda _id: True
         """Returns whether the notification with this id is still worth a retry."""
 
@@ -112,8 +115,8 @@ class NtfySender:
                     break
                 response = self._pending.response
                 await trio.sleep((response and wait_of(response, clock()) / 1000) or pause_s)
-                while is_quiet():  # noqa: ASYNC110 - the wall clock triggers no event
-                    await trio.sleep(QUIET_LOOK_S)
+                while is_quiet():
+                    await self._wait_while_quiet()
                 if self._pending is None or not has_unseen():
                     break
                 await self._retry(config)

@@ -9,9 +9,10 @@ from __future__ import annotations
 import base64
 import logging
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from email.utils import parsedate_to_datetime
+from functools import partial
 from pathlib import Path
 from typing import Annotated, Final, Literal, NamedTuple
 from urllib.parse import urlsplit
@@ -20,6 +21,7 @@ import msgspec
 import trio
 from msgspec import Meta
 
+from passby.node import _wakeups
 from passby.node.clock import Clock
 from passby.node.features.push import _retry_queue
 from passby.node.features.push.alerts import Alert
@@ -303,7 +305,9 @@ class PushSender:
         self._config = config
         self._clock = clock
         self._results = results
-        self._retry_scheduled = trio.Event()
+        self._retry_scheduled = _wakeups.Wakeup()
+        self._wait_while_quiet: Callable[[], Awaitable[None]] = partial(trio.sleep, QUIET_LOOK_S)
+        """Returns when `is_quiet` may have changed. The node replaces it with an exact wait."""
         self._fault: str | None = None
         self.on_told_later: Callable[[], object] = lambda: None
         """Callback for when a notification is delivered after earlier attempts failed."""
@@ -402,16 +406,12 @@ class PushSender:
             waits: returns whether the user still has unseen notifications.
         """
         while True:
-            retry_times = [phone.due_ms for phone in self.all() if phone.due_ms]
-            wait_s = (min(retry_times) - self._clock()) / 1000 if retry_times else float("inf")
-            if wait_s > 0:
-                self._retry_scheduled = trio.Event()
-                # Wake up regularly, because the wall clock may be adjusted.
-                with trio.move_on_after(min(wait_s, QUIET_LOOK_S) if retry_times else wait_s):
-                    await self._retry_scheduled.wait()
+            due_ms = min((phone.due_ms for phone in self.all() if phone.due_ms), default=None)
+            if due_ms is None or due_ms > self._clock():
+                await self._retry_scheduled.wait_until(self._clock, due_ms)
                 continue
             if is_quiet():
-                await trio.sleep(QUIET_LOOK_S)
+                await self._wait_while_quiet()
                 continue
             async with self._sending, trio.open_nursery() as nursery:
                 now_ms = self._clock()

@@ -85,7 +85,7 @@ class RemindersFeature(NodeFeature):
 REMINDERS_MAX: Final = 200
 """Maximum number of pending reminders, the same as for other lists that the user maintains."""
 LOOK_S: Final = 60
-"""Maximum seconds between checks for due reminders, in case of suspend or a clock change."""
+"""Deprecated and unused."""
 
 
 class Reminder(msgspec.Struct, frozen=True):
@@ -109,7 +109,7 @@ class Reminders:
     """
 
     def __init__(self, path: Path | None, book: NoticeStore, clock: Clock) -> None:
-        import trio
+        from passby.node import _wakeups
 
         empty: tuple[Reminder, ...] = ()
         self._file: PrivateFile[tuple[Reminder, ...]] = PrivateFile(
@@ -125,7 +125,7 @@ class Reminders:
         )
         self._book = book
         self._clock = clock
-        self._added = trio.Event()
+        self._wakeup = _wakeups.Wakeup()
 
     def held(self) -> list[Reminder]:
         """Return the pending reminders, soonest first."""
@@ -137,7 +137,7 @@ class Reminders:
         from passby.node.notifications.notice_store import shortened
 
         reminder = self._reminders.keep(Reminder(secrets.token_hex(4), shortened(text), at_ms))
-        self._added.set()
+        self._wakeup.set()
         return reminder
 
     def drop(self, named: str) -> Reminder:
@@ -146,14 +146,8 @@ class Reminders:
 
     async def run(self) -> None:
         """Deliver each reminder when it is due, until cancelled."""
-        import trio
-
         while True:
-            self._added = trio.Event()
-            next_ms = self.deliver_due()
-            wait_s = LOOK_S if next_ms is None else (next_ms - self._clock()) / 1000
-            with trio.move_on_after(max(0.1, min(wait_s, LOOK_S))):
-                await self._added.wait()
+            await self._wakeup.wait_until(self._clock, self.deliver_due())
 
     def deliver_due(self) -> int | None:
         """Deliver and delete the due reminders. Return when the next is due, or None.

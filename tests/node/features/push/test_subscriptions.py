@@ -18,6 +18,7 @@ from py_vapid import Vapid02
 from tests.node.features.push.push_service import PushedBrowser, PushService, push_service
 from tests.node.networks import eventually
 
+from passby.node._wakeups.clock_jumps import clock_watcher
 from passby.node.api.service import Service
 from passby.node.clock import machine_clock
 from passby.node.features.push import subscriptions as phones_module
@@ -195,12 +196,14 @@ async def test_retries_stop_at_the_limit_or_once_the_notice_was_seen(
         nursery.start_soon(home.phones.run, lambda: False, lambda: waits)
         for number in range(2, PUSH_TRIES_MAX + 1):
             home.now_ms += 24 * HOUR_MS
+            clock_watcher().report(24 * HOUR_MS)
             await eventually(lambda number=number: home.results.total() == number)  # type: ignore[misc]  # a default binds it
         assert home.results == {"later": PUSH_TRIES_MAX - 1, "given_up": 1}
         waits = False
         service.answers = [(500, {})]
         await home.phones.tell()
         home.now_ms += HOUR_MS
+        clock_watcher().report(HOUR_MS)
         await eventually(lambda: not home.phones.all()[0].due_ms)
         nursery.cancel_scope.cancel()
     assert len(service.came) == PUSH_TRIES_MAX + 1
