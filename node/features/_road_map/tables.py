@@ -18,6 +18,8 @@ import msgspec
 import trio
 
 from passby.geo._detour_table import DetourTable
+from passby.node import _wakeups
+from passby.node._wakeups import pipes
 from passby.node.features._road_map import worker_process
 from passby.node.features._road_map.messages import TableRequest
 from passby.node.features.rides._detours import NoTable, is_typed
@@ -32,8 +34,8 @@ if TYPE_CHECKING:
 
 _FORMAT: Final = 1
 """Part of each file's name. Increase it when the tables' format or computation changes."""
-_POLL_S: Final = 60
-"""Seconds between checks for a host's new map, and for tables that are no longer needed."""
+_PIPES: Final = "guests/.pipes/road-map"
+"""The folder in the host's data directory through which its guests' nodes learn of a new map."""
 _WAIT_MAX_S: Final = 10
 """How long an API request waits for a new route's table, which usually takes about a second."""
 _WORKER_MAX_S: Final = 900
@@ -55,10 +57,11 @@ class DetourTables:
         self._is_guest = _road_map_files.owner_of(home) != home
         self._map = _road_map_files.installed(home)
         self._tables: dict[TableRequest, DetourTable | NoTable] = {}
-        self._update_needed, self._updated = trio.Event(), trio.Event()
+        self._update_needed, self._updated = _wakeups.Wakeup(), trio.Event()
         self.has_failed = False
         rides.detours.table_of = self._table_of
         rides.detours.wait_for_tables = self.wait
+        rides.detours.on_refreshed = self._update_needed.set
 
     def current_map(self) -> _road_map_files.MapInfo | None:
         """Return the installed map. If it has changed, discard the old one's tables."""
@@ -66,6 +69,7 @@ class DetourTables:
         if installed != self._map:
             self._map, self._tables, self.has_failed = installed, {}, False
             self._update_needed.set()
+            pipes.notify_pipes(self._home / _PIPES)
             self._announce()
         return installed
 
@@ -80,16 +84,22 @@ class DetourTables:
     async def run(self) -> None:
         """Compute the missing tables and delete the unused ones, until cancelled."""
         self._rides.refresh()  # without the trips, every table would seem unused
+        pipes.notify_pipes(self._home / _PIPES)  # the host may have crashed right after an import
+        async with trio.open_nursery() as nursery:
+            if self._is_guest:
+                pipe = _road_map_files.owner_of(self._home) / _PIPES / self._home.name
+                nursery.start_soon(pipes.watch_pipe, pipe, self._update_needed.set)
+            await self._keep_updated()
+
+    async def _keep_updated(self) -> None:
         while True:
-            self._update_needed = trio.Event()
             installed = self.current_map()
             if installed and (pending := self._pending()):
                 await self._compute(installed, pending)
             self._delete_unused()
             self._updated.set()
             self._updated = trio.Event()
-            with trio.move_on_after(_POLL_S if installed or self._is_guest else math.inf):
-                await self._update_needed.wait()
+            await self._update_needed.wait()
 
     def _table_of(self, ride: Ride) -> DetourTable | NoTable:
         if self._map is None:

@@ -9,6 +9,7 @@ from typing import Final
 
 import trio
 
+from passby.node import _wakeups
 from passby.node.clock import Clock
 from passby.node.features.live_position.motion import (
     POSITION_TTL_MS,
@@ -27,8 +28,8 @@ _REPLAN_TURN_DEG: Final = 30
 """Change of heading that replaces the trip earlier."""
 _REPLAN_JUMP_M: Final = 1_500
 """Distance from the start of the trip that replaces it earlier: 30 seconds at 180 km/h."""
-_POLL_S: Final = 5
-"""Seconds between checks while there is a position. Background fixes wait for the next check."""
+_PAUSE_S: Final = 5
+"""Minimum seconds between two updates from background fixes, which limits the rate of searches."""
 _NEARBY_S: Final = 15 * 60
 """Longest round trip by car to an offer that counts as nearby. This reaches about 3 km."""
 
@@ -43,7 +44,7 @@ class LiveTrip:
         self._planned: tuple[Fix, Motion | None] | None = None
         """The position and motion from which the current trip was predicted."""
         self._foreground_ms: int | None = None
-        self._reported = trio.Event()
+        self._reported = _wakeups.Wakeup()
 
     def position(self) -> tuple[Fix, Motion | None] | None:
         """Return the current position and motion, or None if there is none or it has expired."""
@@ -76,10 +77,19 @@ class LiveTrip:
     async def run(self) -> None:
         """Apply background fixes and expire the position, until cancelled."""
         while True:
-            await self._reported.wait()
-            while self._update_trip():  # noqa: ASYNC110 - polling limits the rate of searches
-                await trio.sleep(_POLL_S)
-            self._reported = trio.Event()
+            now_ms = self._clock()
+            if self._update_trip():
+                await trio.sleep(_PAUSE_S)
+            await self._reported.wait_until(self._clock, self._next_expiry_ms(now_ms))
+
+    def _next_expiry_ms(self, now_ms: int) -> int | None:
+        """Return when the position expires, or when it stops counting as attended."""
+        if (fix := self._tracker.fix) is None:
+            return None if self._planned is None else now_ms  # `position` has just expired it
+        since_ms = fix.at_ms
+        if self._foreground_ms is not None and now_ms - self._foreground_ms <= POSITION_TTL_MS:
+            since_ms = min(since_ms, self._foreground_ms)
+        return since_ms + POSITION_TTL_MS
 
     def _update_trip(self) -> bool:
         """Replace or end the live trip if necessary. Returns whether there is a position."""

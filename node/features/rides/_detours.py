@@ -168,11 +168,13 @@ class TripDetours:
     Attributes:
         table_of: hook that returns the table of a typed trip, or the reason why it has none.
         wait_for_tables: hook that waits, for a limited time, until no table is pending.
+        on_refreshed: hook that is called when the set of trips may have changed.
     """
 
     def __init__(self) -> None:
         self.table_of: Callable[[Ride], DetourTable | NoTable] = lambda _ride: "estimate"
         self.wait_for_tables: Callable[[], Awaitable[None]] = _nothing_pending
+        self.on_refreshed: Callable[[], None] = lambda: None
         self._by_id: dict[str, Detours] = {}
 
     def of(self, ride: Ride) -> Detours:
@@ -202,3 +204,4 @@ class TripDetours:
 
     def keep_only(self, rides: Iterable[Ride]) -> None:
         self._by_id = {ride.id: self.of(ride) for ride in rides}
+        self.on_refreshed()

@@ -11,14 +11,14 @@ its subscriptions are coarser and change less often than the trip itself (see `l
 
 from __future__ import annotations
 
+import math
 import secrets
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
-from datetime import UTC, datetime, tzinfo
+from datetime import UTC, datetime, time, timedelta, tzinfo
 from pathlib import Path
 from typing import Final
 
 import msgspec
-import trio
 
 from passby.geo.book_index import EVERYTHING
 from passby.geo.book_lots import BookLot
@@ -26,6 +26,7 @@ from passby.geo.cells import topics_around
 from passby.geo.commute_detection import Commute, is_same_way, learn
 from passby.geo.kind_filter import in_category
 from passby.geo.route_corridor import LIKELY, Fix, Meeting
+from passby.node import _wakeups
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.features.rides import _detours
@@ -34,6 +35,7 @@ from passby.node.features.rides.ride import Ride
 from passby.node.home.atomic_files import PrivateFile, PrivateList
 from passby.node.market.limits import EXPIRE_EVERY_S
 from passby.node.market.market import Market
+from passby.node.parsing.times import local_zone
 from passby.node.trade.price_negotiation import MeetingPlace
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
@@ -54,7 +56,8 @@ TRIPS_KEPT_MAX: Final = 200
 
 This covers five months of travel to work and back.
 """
-_DAY_MS: Final = 24 * 3_600_000
+_HOUR_MS: Final = 3_600_000
+_DAY_MS: Final = 24 * _HOUR_MS
 
 
 class Stop(msgspec.Struct, frozen=True):
@@ -118,6 +121,10 @@ class Rides:
         self._trips: Sequence[Ride] = ()
         self._live: Ride | None = None
         self._live_areas = LiveAreas()
+        self._has_live_topics = False
+        self._wakeup = _wakeups.Wakeup()
+        self._due_ms = -math.inf
+        """The time until which `run` sleeps."""
         self.recurring: Callable[[int], Iterable[Ride]] = lambda _days: ()
         """Hook that returns the trips of the saved routes up to the given number of days ahead."""
         self.on_trips = Callbacks[Callable[[], None]]()
@@ -134,10 +141,29 @@ class Rides:
         self._exact_places = places
 
     async def run(self) -> None:
-        """Periodically remove finished routes, until cancelled."""
+        """Remove routes when they finish and add each new day's trips, until cancelled."""
         while True:
+            self._due_ms, started_ms = -math.inf, self._clock()
             await self.end()
-            await trio.sleep(EXPIRE_EVERY_S)
+            self._due_ms = self._next_change_ms(started_ms)
+            await self._wakeup.wait_until(self._clock, self._due_ms)
+
+    def _next_change_ms(self, now_ms: int) -> float:
+        """Return when the passing of time next changes the trips or their topics."""
+        rides = (*self._trips, *self._file.read().rides)
+        times_ms: list[float] = [self.times_ms(ride)[1] for ride in rides]
+        if self._live is not None or self._has_live_topics:
+            times_ms.append(now_ms + EXPIRE_EVERY_S * 1000)  # `LiveAreas` defers its changes
+        if self._trips:
+            zone = self._zone or local_zone()
+            now = datetime.fromtimestamp(now_ms / 1000, zone)
+            midnight = datetime.combine(now.date() + timedelta(1), time(), zone)
+            times_ms.append(midnight.timestamp() * 1000)
+            offsets = {(now + timedelta(days)).utcoffset() for days in (-1, TRIP_DAYS + 1)}
+            if len(offsets) > 1 and self.commutes():
+                # Around a daylight saving change, `_commute_rides` depends on the time of day.
+                times_ms.append(now_ms - now_ms % _HOUR_MS + _HOUR_MS)
+        return min(times_ms, default=math.inf)
 
     async def end(self) -> None:
         """Remove finished routes, after the `on_over` callbacks have closed their listings."""
@@ -532,7 +558,11 @@ class Rides:
                 on_trips()
         topics = self.topics(ride for ride in trips if ride is not self._live)
         uncovered = self.topics(live) - topics - set(topics_around(self._market.home))
-        topics |= self._live_areas.update(uncovered, now_ms)
+        live_topics = self._live_areas.update(uncovered, now_ms)
+        topics |= live_topics
+        self._has_live_topics = bool(live_topics)
+        if self._next_change_ms(now_ms) < self._due_ms:
+            self._wakeup.set()
         if topics != self._topics:
             self._topics = topics
             for callback in self.on_topics:

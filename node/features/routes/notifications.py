@@ -9,6 +9,7 @@ import trio
 
 from passby.geo.book_lots import BookLot, Side
 from passby.ledger.frame_ingest import AffectedRecords
+from passby.node import _wakeups
 from passby.node.features.routes.matching import Pickup, RouteMatcher
 from passby.node.features.routes.notification_quota import quota_markers
 from passby.node.features.routes.wording import detour_text, passing_text
@@ -24,7 +25,8 @@ from passby.protocol.i18n import Catalogue, use_catalogue
 from passby.protocol.i18n import gettext as _
 
 _SEARCH_EVERY_S: Final = 600
-"""Seconds between searches when nothing has changed. Each day brings new trips into view."""
+"""Minimum seconds between the searches for changes that seldom yield a new pickup."""
+_DAY_MS: Final = 24 * 3_600_000
 _CATCH_UP_POLL_S: Final = 0.25
 """Seconds between checks whether the order books have caught up with the ledger."""
 _CATCH_UP_MAX_S: Final = 3
@@ -52,17 +54,29 @@ class RouteNotifier:
         self._matcher = matcher
         self._notices = notices
         self._language = language
-        self._search_needed = trio.Event()
+        self._changed = _wakeups.Wakeup()
+        """Set by anything that can affect a search."""
+        self._search_needed = _wakeups.Wakeup()
+        """Set in addition if the search must not wait for `_SEARCH_EVERY_S`."""
+        self._quota_renewed_ms = 0
+        """When the daily quota that last withheld a notification is renewed."""
         self._passing_ms: dict[bytes, int] = {}
         """When the user passes each match, by offer ID, as of the last check of that offer."""
         # This notification replaces all others about the same offer, so it goes first.
         node.market.on_lot.insert(0, self._on_listing)
         node.market.changed.on_left(self._on_stock_changed)
         node.chains.on_bulk(self._on_bulk_ingest)
+        node.chains.on_heads(self._changed.set)
+        node.market.on_added(self._changed.set)
+        node.market.changed.on_left(self._changed.set)
+        node.messenger.on_stored(self._changed.set)  # a seller may have sent the exact place
+        node.trading.own_trades.on_trade(self._changed.set)
+        node.web_of_trust.on_changed(self._changed.set)
 
     def search_soon(self) -> None:
         """Schedule a full search, because the user's trips or searches have changed."""
         self._search_needed.set()
+        self._changed.set()
 
     def soonest(self, limit: int) -> Iterator[Pickup | None]:
         """Check the soonest known matches again, which costs far less than a full search.
@@ -79,13 +93,14 @@ class RouteNotifier:
                 return
 
     async def run(self) -> None:
-        """Search all trips after each change and at intervals, until cancelled."""
+        """Search all trips after each change, until cancelled."""
+        self._changed.set()
         while True:
             with trio.move_on_after(_CATCH_UP_MAX_S):
                 while not self._node.market.is_whole:  # noqa: ASYNC110 - the market has no event
                     await trio.sleep(_CATCH_UP_POLL_S)
-            self._search_needed = trio.Event()
-            is_whole = self._node.market.is_whole
+            self._search_needed = _wakeups.Wakeup()
+            is_whole, started_ms = self._node.market.is_whole, self._node.clock()
             if is_whole:
                 self._retract_unavailable()
             found = filter(None, await collect_when_idle(self._matcher.search()))
@@ -95,9 +110,18 @@ class RouteNotifier:
                 if stock is not None and stock.remaining and not stock.closed:
                     self._notify(pickup)
             await self._notices.try_save()
-            with trio.move_on_after(_SEARCH_EVERY_S if is_whole else 0):
-                await self._search_needed.wait()
+            if is_whole:
+                await self._wait_for_change(started_ms)
             await trio.sleep(LOT_SETTLES_S)
+
+    async def _wait_for_change(self, searched_ms: int) -> None:
+        rested_s = trio.current_time() + _SEARCH_EVERY_S
+        # A pickup that the user has passed moves to a later trip.
+        times_ms = [self._quota_renewed_ms, *(at + _LATE_MS for at in self._passing_ms.values())]
+        due_ms = min((at_ms for at_ms in times_ms if at_ms > searched_ms), default=None)
+        await self._changed.wait_until(self._node.clock, due_ms)
+        if await self._search_needed.wait(rested_s):
+            self._changed.set()  # search again later, because names are classified silently
 
     def _on_listing(self, lot: BookLot) -> None:
         if lot.side is Side.OFFER and lot.id in self._node.market.offers:
@@ -109,6 +133,7 @@ class RouteNotifier:
         pickup = next(self._matcher.pickups(offer), None)
         if pickup is not None:
             self._notify(pickup)
+            self._changed.set()  # the match has its own deadline
 
     async def _on_bulk_ingest(self, _records: AffectedRecords) -> None:
         self.search_soon()
@@ -143,6 +168,7 @@ class RouteNotifier:
         if self._notices.knows(_notice_id(listing)):
             return
         if (markers := quota_markers(node, self._notices, offer.author)) is None:
+            self._quota_renewed_ms = (node.clock() // _DAY_MS + 1) * _DAY_MS
             return
         # The text goes to the ntfy server, so it names neither the seller nor any place.
         with use_catalogue(self._language):

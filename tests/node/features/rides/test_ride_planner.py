@@ -8,12 +8,16 @@ from pathlib import Path
 
 import msgspec
 import pytest
+import trio
 
 from passby.geo.cells import cell_at, topic_cell
 from passby.ledger.entry_drafts import Draft, OpenStock
 from passby.ledger.store_sqlite import MemoryStore
+from passby.node.clock import virtual_clock
+from passby.node.features.rides.live_areas import CHANGE_EVERY_MS, LINGER_MS
 from passby.node.features.rides.ride import Ride, Vehicle
 from passby.node.features.rides.ride_planner import RIDES_MAX, Rides, Stop
+from passby.node.features.routes.schedule import SavedRoute, Waypoint, trips_of
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.participant import Participant
 from passby.node.storage.writer_thread import InlineStorage
@@ -315,3 +319,51 @@ async def test_a_finished_ride_with_listings_triggers_the_withdrawal_callback_on
     await passer.rides.end()
     await passer.rides.end()
     assert over == [ride]
+
+
+@pytest.fixture
+async def running(nursery: trio.Nursery) -> Rides:
+    """A planner whose task is asleep, at 08:00 UTC on a Friday."""
+    rides = Rides(None, Passer().participant.market, bytes(32), virtual_clock(EPOCH_MS), UTC)
+    nursery.start_soon(rides.run)
+    await trio.sleep(1)
+    return rides
+
+
+async def test_a_ride_is_removed_as_soon_as_it_is_over(
+    running: Rides, autojump_clock: object
+) -> None:
+    ride = running.add(eastward())
+    await trio.sleep_until((running.times_ms(ride)[1] - EPOCH_MS) / 1000 - 1)
+    assert running.upcoming() == [ride]
+    await trio.sleep(2)
+    assert running.upcoming() == []
+
+
+async def test_a_new_day_brings_the_next_trip_of_a_saved_route_into_view(
+    running: Rides, autojump_clock: object
+) -> None:
+    places = (Waypoint("home", *HERE), Waypoint("market", *aside(6_000)))
+    saturdays, clock = (
+        SavedRoute(places=places, weekdays=(5,), depart_minute=600),
+        virtual_clock(EPOCH_MS),
+    )
+    running.recurring = lambda days: trips_of(saturdays, clock(), days, UTC)
+    running.refresh()
+    await trio.sleep_until(16 * 3600 - 1)
+    assert len(running.upcoming()) == 1
+    await trio.sleep(2)
+    assert len(running.upcoming()) == 2
+
+
+async def test_the_areas_of_an_ended_live_trip_are_left_after_they_have_lingered(
+    running: Rides, autojump_clock: object
+) -> None:
+    topics: list[frozenset[int]] = []
+    running.on_topics(topics.append)
+    running.set_live(Ride(places=(aside(90_000),), heading_deg=90, depart_ms=EPOCH_MS))
+    running.end_live()
+    await trio.sleep((LINGER_MS - CHANGE_EVERY_MS) / 1000)
+    assert topics[-1]
+    await trio.sleep(CHANGE_EVERY_MS / 1000 + 31)
+    assert not topics[-1]

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
 import trio
-from tests.node.features.routes.travellers import FLUID, price, simulated_test
+from tests.node.features.routes.travellers import FLUID, HOUR_MS, now_ms, price, simulated_test
+
+DAY_MS = 24 * HOUR_MS
 
 
 @simulated_test
@@ -41,3 +44,18 @@ async def test_a_strangers_route_requests_cause_at_most_ten_notifications_a_day_
         await stranger.post(f"/v1/routes/{route}/publish", lot=request)
         await trio.sleep(30)
         assert len(await seller.notices()) == min(count, 10)
+
+
+@pytest.mark.slow
+@simulated_test
+async def test_a_withheld_notification_is_sent_when_the_quota_is_renewed(driver, seller, stranger):
+    await driver.add_route()
+    await driver.search()
+    await stranger.publish_many(11)
+    await trio.sleep(30)
+    await seller.stop()
+    await stranger.stop()
+    await trio.sleep((DAY_MS - now_ms() % DAY_MS) / 1000 - 5)
+    assert len(await driver.notified()) == 10
+    await trio.sleep(10)
+    assert len(await driver.notified()) == 11
