@@ -43,7 +43,7 @@ def make_pictures(node: Participant, path: Path) -> Pictures:
     if not node.identity.trip:  # it may be on a metered connection
         node.replication.on_introduced(held.introduced)
     node.chains.on_heads(held.offers_changed)
-    node.market.on_lot(lambda lot: held.offers_changed([lot.author]))
+    node.market.on_added(lambda lot: held.offers_changed([lot.author]))
     store = PictureStore(path, node.clock)
     retractions = node.part(Retractions)
 

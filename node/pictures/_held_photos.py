@@ -8,6 +8,7 @@ always-on node stores both sizes. A community node also fetches those of its par
 from __future__ import annotations
 
 import logging
+import math
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
@@ -18,6 +19,7 @@ import msgspec
 import trio
 
 from passby.ledger.open_lots import cell_until, said_in
+from passby.node import _wakeups
 from passby.node._community import SCALE_MAX, Community
 from passby.node.home._persistent_maps import PersistentMaps
 from passby.node.network._uptime import Uptime
@@ -113,9 +115,9 @@ class HeldPhotos:
             for _, photo in held.items():  # noqa: PERF102 - not a dict
                 self._usage[photo.author] += photo.weight
         self._sellers: dict[PeerId, bytes] = {}
-        self._changed: dict[PeerId, trio.Event] = {}
-        """An event for each peer that has a task."""
-        self._wakeup = trio.Event()
+        self._changed: dict[PeerId, _wakeups.Wakeup] = {}
+        """A wake-up for each peer that has a task."""
+        self._wakeup = _wakeups.Wakeup()
         self._write_lock = trio.Lock()
         self._has_erasures = False
         chains.on_erased(lambda _entry: self._on_erased())
@@ -132,9 +134,9 @@ class HeldPhotos:
 
     def offers_changed(self, authors: Iterable[bytes]) -> None:
         changed = set(authors)
-        for peer, event in self._changed.items():
+        for peer, wakeup in self._changed.items():
             if self._sellers.get(peer) in changed:
-                event.set()
+                wakeup.set()
         for author in changed & self._due.keys():
             self._due[author].reset()
             self._partner_wakeup.set()
@@ -173,22 +175,20 @@ class HeldPhotos:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._follow_partners, fetch)
             while True:
-                self._wakeup = trio.Event()
                 if self._has_erasures or trio.current_time() >= sweep_s:
                     self._has_erasures, sweep_s = False, trio.current_time() + _SWEEP_S
                     await self._sweep()
                 for peer in self._sellers.keys() - self._changed.keys():
-                    self._changed[peer] = trio.Event()
+                    self._changed[peer] = _wakeups.Wakeup()
                     nursery.start_soon(self._follow, peer, fetch)
-                with trio.move_on_at(sweep_s):
-                    await self._wakeup.wait()
+                await self._wakeup.wait(sweep_s)
 
     async def _follow(self, peer: PeerId, fetch: Fetch) -> None:
         retry = Backoff(_RETRY_FIRST_S, _RETRY_MAX_S)
         try:
             while peer in self._sellers:
                 await trio.sleep(_DELAY_S)
-                changed = self._changed[peer] = trio.Event()
+                changed = self._changed[peer] = _wakeups.Wakeup()
                 if (author := self._sellers.get(peer)) is None:
                     return
                 started_s, previous_usage = trio.current_time(), self._usage[author]
@@ -202,8 +202,8 @@ class HeldPhotos:
                     retry.reset()
                 retry.extend(trio.current_time())
                 await trio.sleep(10 * scan_s)  # a busy shop takes at most a tenth of the time
-                with trio.move_on_at(retry.until_s):
-                    await changed.wait()
+                # Even stored photos need another look: they can be evicted, and quotas change.
+                await changed.wait(retry.until_s if wanted else math.inf)
         finally:
             del self._changed[peer]
 

@@ -7,13 +7,18 @@ twice: halfway to its lowest point, and at that point.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from fractions import Fraction
+from typing import Final
 
 import msgspec
 
 from passby.protocol._copies import UnitPrice
 from passby.protocol.payloads import Offer
 from passby.protocol.price import Price, sold_in
+
+_LOOK_AHEAD_MS: Final = 7 * 24 * 3_600_000
+"""How far ahead a schedule is searched. The length of a `range` must fit in 32 bits."""
 
 
 class PriceWatch(msgspec.Struct, frozen=True):
@@ -70,6 +75,21 @@ def observe(
     if _per_unit(now) == floor or _per_unit(now) <= halfway < _per_unit(watch.lowest):
         return msgspec.structs.replace(watch, lowest=now), True
     return watch, False
+
+
+def next_check_ms(watch: PriceWatch, offer: Offer, now_ms: int) -> int | None:
+    """Return when the offer's schedule can next cause a notification, or None if it has ended.
+
+    `watch` is the result of `observe` at `now_ms`.
+    """
+    knot_ms = next((at_ms for at_ms, _minor in offer.price.knots if at_ms > now_ms), None)
+    if knot_ms is None:
+        return None
+    # Up to the next knot the price moves in one direction, so a drop that is due stays due.
+    times_ms = range(now_ms + 1, min(knot_ms, now_ms + _LOOK_AHEAD_MS))
+    return times_ms.start + bisect_left(
+        times_ms, 1, key=lambda at_ms: observe(watch, watch.version, offer, at_ms)[1]
+    )
 
 
 def _is_comparable(price: UnitPrice, other: UnitPrice) -> bool:

@@ -7,11 +7,13 @@ node was off.
 from __future__ import annotations
 
 import logging
+import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import trio
 
 from passby.ledger.open_lots import cell_until, said_in
+from passby.node import _wakeups
 from passby.node.features._favourites import price_drops
 from passby.node.features._favourites.price_drops import PriceWatch
 from passby.node.features._favourites.wording import FavouriteState, price_text
@@ -37,8 +39,8 @@ if TYPE_CHECKING:
     from passby.protocol._copies import FavouriteChange, UnitPrice
     from passby.protocol.i18n import Catalogue
 
-_CHECK_EVERY_S: Final = 60
-"""Seconds between checks for scheduled prices, which change without an event."""
+_RETRY_S: Final = 60
+"""Seconds until a check is repeated if it failed, or if the order books were incomplete."""
 
 log = logging.getLogger(__name__)
 
@@ -64,16 +66,22 @@ class Watcher:
         self._node, self._notices, self._language = node, notices, language
         self._favourites = node.part(Favourites)
         self._watches = Table(path, "favourite-prices", PriceWatch)
-        self._wakeup = trio.Event()
-        self._favourites.on_changed(self._wake)
+        self._wakeup = _wakeups.Wakeup()
+        self._due_ms = math.inf
+        """When a scheduled price next needs a check."""
+        self._favourites.on_changed(self._wakeup.set)
         node.market.on_added(self._on_listing)
+        node.market.changed.on_left(self._on_stock_changed)
 
-    def _wake(self) -> None:
-        self._wakeup.set()
+    def _on_stock_changed(self, lot_id: bytes | None, _remaining: int) -> None:
+        if lot_id is None:
+            self._wakeup.set()
+        elif (lot := self._node.market.offers.get(lot_id)) is not None:
+            self._on_listing(lot)  # a reservation or a pause may have ended
 
     def _on_listing(self, lot: BookLot) -> None:
         if self._favourites.has(lot.first or lot.id):
-            self._wake()
+            self._wakeup.set()
 
     def _watch_of(self, favourite: FavouriteChange) -> PriceWatch:
         watch = self._watches.records.get(favourite.lot)
@@ -119,16 +127,18 @@ class Watcher:
         """Check the prices whenever a favourite may have changed, until cancelled."""
         while True:
             await trio.sleep(LOT_SETTLES_S)  # several edits that arrive together are one drop
-            self._wakeup = trio.Event()
+            is_complete = self._node.market.is_whole or not self._favourites.saved()
             try:
                 await self.check()
             except LocalError as error:
                 log.warning("could not check the prices of your favourites: %s", error)
-            with trio.move_on_after(_CHECK_EVERY_S):
-                await self._wakeup.wait()
+                is_complete = False
+            retry_s = math.inf if is_complete else trio.current_time() + _RETRY_S
+            await self._wakeup.wait_until(self._node.clock, self._due_ms, retry_s)
 
     async def check(self) -> None:
         """Notify of the price drops since the last check."""
+        self._due_ms = math.inf
         with use_catalogue(self._language):
             watches = await collect_in_slices(map(self._check_one, self._favourites.saved()))
         stored = self._watches.records
@@ -150,8 +160,11 @@ class Watcher:
         version, offer, state = self.current(favourite)
         if offer is None or state != "available" or is_swapped_only(offer.price, offer.swap):
             return None
-        before = self._watch_of(favourite)
-        watch, is_drop = price_drops.observe(before, version, offer, self._node.clock())
+        before, now_ms = self._watch_of(favourite), self._node.clock()
+        watch, is_drop = price_drops.observe(before, version, offer, now_ms)
+        self._due_ms = min(
+            self._due_ms, price_drops.next_check_ms(watch, offer, now_ms) or math.inf
+        )
         # A user who has asked about the listing is notified of each edit, with the new price.
         edit_id = notice_id("changed", version, favourite.lot)
         if is_drop and not (version != before.version and self._notices.knows(edit_id)):

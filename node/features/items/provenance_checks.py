@@ -31,6 +31,7 @@ from passby.ledger.item_provenance import (
     trace,
 )
 from passby.ledger.open_lots import said_in
+from passby.node import _wakeups
 from passby.node.features.items.history_exchange import HistoryExchange
 from passby.node.features.items.inventory import Inventory, OwnThing
 from passby.node.features.items.provenance_text import cautions, recall_words
@@ -280,7 +281,7 @@ OFFERS_WATCHED_MAX: Final = 2048
 _OFFERS_PER_SLICE: Final = 16
 """Offers that are examined before other tasks may run: about two milliseconds of work."""
 OFFERS_LOOK_S: Final = 600
-"""Seconds between scans of nearby offers, which find loans and offers that arrived unnoticed.
+"""Minimum seconds between scans of nearby offers, which find loans and unnoticed offers.
 
 New offers are normally handled on arrival, but not those received in bulk or before startup.
 """
@@ -351,10 +352,19 @@ class DuplicateOfferWatcher:
         """Nearby offers that name no item, so that each scan need not decode them again."""
         self._described: dict[bytes, tuple[list[Product], int | None]] = {}
         self._new_offers: deque[bytes] = deque(maxlen=OFFERS_WATCHED_MAX)
-        self._wakeup, self._round_done = trio.Event(), trio.Event()
+        self._wakeup, self._round_done = _wakeups.Wakeup(), trio.Event()
+        self._is_scan_needed = True
         self._next_fetch_s = float("-inf")
         """The trio time from which the rate limit allows further background fetches."""
         node.chains.on_records(self._on_records)
+        node.chains.on_heads(self._schedule_scan)
+        node.market.on_added(self._schedule_scan)
+        node.market.changed.on_left(self._schedule_scan)
+
+    def _schedule_scan(self, *_change: object) -> None:
+        if not self._is_scan_needed:
+            self._is_scan_needed = True
+            self._wakeup.set()
 
     def _on_records(self, records: Sequence[Record]) -> None:
         entries = (record.entry for record in records if record.entry.body.refs)
@@ -366,8 +376,8 @@ class DuplicateOfferWatcher:
         """Watch new and nearby offers and fetch their item histories, until cancelled."""
         market, next_scan_s = self._node.market, trio.current_time()
         while True:
-            self._wakeup = trio.Event()
-            if trio.current_time() >= next_scan_s:
+            if self._is_scan_needed and trio.current_time() >= next_scan_s:
+                self._is_scan_needed = not market.is_whole
                 next_scan_s = trio.current_time() + (OFFERS_LOOK_S if market.is_whole else 1)
                 self._watched = {
                     lot: watched for lot, watched in self._watched.items() if lot in market.offers
@@ -386,9 +396,12 @@ class DuplicateOfferWatcher:
             await self._fetch_some()
             self._round_done.set()
             self._round_done = trio.Event()
-            next_s = min((watched.next_s for watched in self._waiting()), default=next_scan_s)
-            with trio.move_on_at(min(next_scan_s, max(next_s, self._next_fetch_s))):
-                await self._wakeup.wait()
+            next_s = min((watched.next_s for watched in self._waiting()), default=float("inf"))
+            scan_s = next_scan_s if self._is_scan_needed else float("inf")
+            # The pause between overdue waits must not slow down a backlog of fetches.
+            if (due_s := min(scan_s, max(next_s, self._next_fetch_s))) > trio.current_time():
+                await self._wakeup.wait(due_s)
+            await trio.lowlevel.checkpoint()
 
     async def _fetch_some(self) -> None:
         """Fetch a few of the item histories that are due, within the rate limit.

@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 import trio
 from msgspec.structs import replace
 
+from passby.node import _wakeups
 from passby.node.features.makers.refill_text import show_terms
 from passby.node.features.refills import supply
 from passby.node.features.refills.subscription import Progress, Readings, Subscription, progress
@@ -22,7 +23,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.trade import Trade
 
 RECHECK_S: Final = 600
-"""Seconds between checks while nothing changes. Intervals by time become due this way."""
+"""Seconds between checks while there are subscriptions or offers, which change with time."""
 _PAUSE_S: Final = 1
 _REST_FACTOR: Final = 9
 """The pause after a check, as a multiple of its duration, so that it uses a tenth of the CPU."""
@@ -66,7 +67,8 @@ class RefillMonitor:
         self._radius_m = radius_m
         self._has_warning = has_warning
         self._language = language
-        self._wakeup = trio.Event()
+        self._wakeup = _wakeups.Wakeup()
+        subscriptions._on_inputs_changed(self._wakeup.set)  # noqa: SLF001 - not public
         self._trades: dict[bytes, Trade] = {}
         """Purchases with a handover that is not yet examined. All are replayed at startup."""
         node.trading.trade_service.on_trade(self._on_trade)
@@ -82,15 +84,15 @@ class RefillMonitor:
             self.wake()
 
     async def run(self) -> None:
-        """Check after every change and at regular intervals, until cancelled."""
+        """Check after every change, and regularly while there are refills, until cancelled."""
         while True:
-            self._wakeup, started_s = trio.Event(), trio.current_time()
+            started_s = trio.current_time()
             with use_catalogue(self._language):
                 await self._check()
             rest_s = _REST_FACTOR * (trio.current_time() - started_s)
             await trio.sleep(min(max(_PAUSE_S, rest_s), _REST_MAX_S))
-            with trio.move_on_after(RECHECK_S):
-                await self._wakeup.wait()
+            has_work = self._subscriptions._has_inputs()  # noqa: SLF001 - not public
+            await self._wakeup.wait(trio.current_time() + RECHECK_S if has_work else float("inf"))
 
     async def catch_up(self) -> None:
         """Apply new handovers, offers and readings to the subscriptions."""

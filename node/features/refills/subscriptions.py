@@ -8,7 +8,7 @@ refill product restarts the interval at its handover.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -71,6 +71,16 @@ class Subscriptions:
 
     def every(self) -> tuple[Subscription, ...]:
         return self._file.read()
+
+    def _on_inputs_changed(self, callback: Callable[..., None]) -> None:
+        """Register a callback for the changes that can bring the first refill offer."""
+        self._makers.notices.on_new(callback)
+        self._things.on_changed(callback)
+
+    def _has_inputs(self) -> bool:
+        """Return whether there is a subscription, or a maker's offer that an item might match."""
+        has_offer = any(notice.said.refill is not None for notice in self._makers.notices)
+        return bool(self.every()) or (has_offer and any(True for _item in self._things.every()))
 
     def get(self, subscription_id: str) -> Subscription:
         """Return a subscription, or raise `RefusedError` if there is none with this ID."""

@@ -16,9 +16,8 @@ from collections.abc import Iterable
 from functools import partial
 from typing import Final, NamedTuple, assert_never
 
-import trio
-
 from passby.geo.auction import Auctioneer, BidStatus, Invited, Lapsed, QueueAnswer, amounts_of
+from passby.node import _wakeups
 from passby.node.clock import Clock
 from passby.node.market.find_lots import is_swapped_only
 from passby.node.messages.messenger import Messenger
@@ -81,14 +80,13 @@ class Auctions:
         self._chains = chains
         self._clock = clock
         self._queued: dict[bytes, _Auction] = {}
-        self._wakeup = trio.Event()
+        self._wakeup = _wakeups.Wakeup()
         talk.has_queue = self._has_queue
         talk.on_heard(self._on_message)
 
     async def run(self) -> None:
         """Close each auction when it is due, until cancelled."""
         while True:
-            self._wakeup = trio.Event()
             now_ms = self._clock()
             for queued in list(self._queued.values()):
                 if (queued.counter.due_ms or now_ms + 1) <= now_ms:
@@ -99,11 +97,7 @@ class Auctions:
                 for auction in self._queued.values()
                 if auction.counter.due_ms is not None
             ]
-            pause_s = (
-                max(min(deadlines_ms) - self._clock(), 0) / 1000 if deadlines_ms else float("inf")
-            )
-            with trio.move_on_after(pause_s):
-                await self._wakeup.wait()
+            await self._wakeup.wait_until(self._clock, min(deadlines_ms, default=None))
 
     def look(self) -> None:
         self._wakeup.set()

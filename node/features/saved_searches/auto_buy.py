@@ -20,6 +20,7 @@ the same, the one with the highest limit still bids the most.
 from __future__ import annotations
 
 import logging
+import math
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -34,7 +35,7 @@ from passby.geo.limits import ANY_PRICE_MINOR
 from passby.geo.match import Match
 from passby.ledger.fulltext_sqlite import contains_words
 from passby.ledger.open_lots import said_in
-from passby.node import _trade_visibility
+from passby.node import _trade_visibility, _wakeups
 from passby.node.features.saved_searches import _public_offers
 from passby.node.features.saved_searches.watcher import Wish, Wishes
 from passby.node.home import _state_recovery
@@ -119,7 +120,9 @@ class AutoBuy:
         self._is_warned_of = node.is_warned_of
         self._warned: dict[bytes, int] = {}
         """Recalled or suspicious offers, by id, with the time until which they are skipped."""
-        self._wakeup = trio.Event()
+        self._wakeup = _wakeups.Wakeup()
+        self._is_guest = node.network.gate.capacity.is_guest
+        wishes.on_saved(self.look)
         wishes.on_fulfilled(lambda _wish, _match: self.look())
         node.messenger.on_heard(self._on_message)
         node.messenger.on_refused(lambda _message: self.look())
@@ -136,13 +139,15 @@ class AutoBuy:
     async def run(self) -> None:
         """Bid and propose trades for the saved searches until cancelled."""
         while True:
-            self._wakeup = trio.Event()
             try:
                 await self._seek_all()
+                # An edit of `rules.toml` raises no event, and can make any saved search buy.
+                # Guests have no access to that file.
+                has_work = bool(self._buying or (self._wishes.held() and not self._is_guest))
             except LocalError as error:
                 log.warning("automatic buying is suspended: %s", error)
-            with trio.move_on_after(BID_EVERY_S):
-                await self._wakeup.wait()
+                has_work = True
+            if await self._wakeup.wait(trio.current_time() + BID_EVERY_S if has_work else math.inf):
                 # Debounce, so that a burst of changes is handled in one pass.
                 await trio.sleep(0.05)
 

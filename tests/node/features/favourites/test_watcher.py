@@ -1,10 +1,19 @@
 """Price drops, availability and device sync of favourites, for users who are often offline."""
 
+import re
+from contextlib import asynccontextmanager
 from types import SimpleNamespace
 from unittest.mock import patch
 
 import trio
-from tests.node.strangers import notification_texts, online_session, publish_offer, simulated_test
+from tests.node.strangers import (
+    HOUR_MS,
+    notification_texts,
+    online_session,
+    publish,
+    publish_offer,
+    simulated_test,
+)
 from tests.node.trade.devices import (
     CHAIR,
     back_up,
@@ -127,3 +136,51 @@ async def test_a_favourite_in_a_nonstandard_currency_reaches_the_other_device(wo
     for device in (phone, ben):
         async with online_session(device):
             assert await check(device) == {"Chair": "available"}
+
+
+@asynccontextmanager
+async def watching(user, lot):
+    """Run a user's node and its price watcher, with `lot` as a favourite."""
+    async with online_session(user, after_h=0) as node, trio.open_nursery() as nursery:
+        nursery.start_soon(Watcher(node, user.notices, None).run)
+        save(node, lot)
+        await trio.sleep(10)
+        yield node
+        nursery.cancel_scope.cancel()
+
+
+@simulated_test
+async def test_a_falling_price_is_notified_as_it_reaches_the_halfway_point_and_the_floor(
+    world, ann, ben
+):
+    async with online_session(ann) as node:
+        start_ms = node.clock() + HOUR_MS // 4
+        knots = [(start_ms, 4000), (start_ms + HOUR_MS // 2, 2000)]
+        lot = await publish(node, **CHAIR | {"price": CHAIR["price"] | {"knots": knots}})
+    async with watching(ben, lot) as node:
+        for at_ms, price in ((start_ms + HOUR_MS // 4, 30), (start_ms + HOUR_MS // 2, 20)):
+            await trio.sleep((at_ms - node.clock()) / 1000 + 2)
+            (text,) = notification_texts(ben)
+            assert re.search(rf"is now €({price}|{price - 1}\.9\d) ", text)
+
+
+@simulated_test
+async def test_a_price_that_fell_during_a_reservation_is_notified_when_it_is_released(
+    world, ann, ben
+):
+    cy = world.add("Cy")
+    async with online_session(ann) as seller, online_session(cy, after_h=0) as buyer:
+        start_ms = seller.clock() + 300_000
+        knots = [(start_ms, 4000), (start_ms + 1000, 2000)]
+        lot = await publish(seller, **CHAIR | {"price": CHAIR["price"] | {"knots": knots}})
+        async with watching(ben, lot):
+            trade = await buyer.trading.trade_service.propose(lot, None)
+            await trio.sleep(30)
+            await seller.trading.trade_service.accept(trade.id)
+            await trio.sleep(400)
+            assert notification_texts(ben) == []
+            await seller.trading.trade_service.cancel(trade.id)
+            await trio.sleep(30)
+            assert notification_texts(ben) == [
+                "Price drop: your favourite “Chair” is now €20 (was €40)."
+            ]

@@ -6,7 +6,9 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
+import trio
 from tests.node.networks import MemoryNetworkFactory, eventually
+from tests.node.strangers import publish
 from tests.node.street import Household, Street, street
 
 from passby.node.features.items import provenance_checks as holders
@@ -71,3 +73,19 @@ async def test_background_fetches_stay_within_their_budget(
     for _ in lots:
         await known._fetch_some()
     assert len(lots) - len(known._waiting()) == holders.ASKED_AT_ONCE
+
+
+async def test_an_idle_watcher_finds_an_offer_that_arrives_in_bulk(
+    lane: Street, autojump_clock: object
+) -> None:
+    (ann,), (ben,) = await lane.start_connected("ann"), await lane.start_connected("ben")
+    await ben.vouch(ann)
+    watcher = checker_of(ben).holders
+    lane.nursery.start_soon(watcher.run)
+    (entry,) = await published(ann, 1)
+    lot = await ann.list(**BIKE, thing=entry)
+    await publish(ann.participant, 400, side="request")
+    await trio.sleep(2 * holders.OFFERS_LOOK_S)
+    await ben.join(ann)
+    await trio.sleep(holders.OFFERS_LOOK_S + 60)
+    assert lot in watcher._watched
