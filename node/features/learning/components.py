@@ -18,7 +18,7 @@ from passby.geo.book_lots import BookLot, Side
 from passby.geo.lexicon.classify import listed_categories
 from passby.geo.product_kinds import base_kind, kind_of
 from passby.geo.ride_matching import is_way
-from passby.node import installation
+from passby.node import _wakeups, installation
 from passby.node.api.service import Service
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
@@ -223,6 +223,8 @@ class OfferHints:
 
 LEARN_EVERY_S: Final = 6 * 3600
 """Seconds between training runs. Local demand hardly changes within a few hours."""
+_RETRY_S: Final = 1800
+"""Seconds before a failed training run is repeated."""
 LEARN_FIRST_S: Final = 120
 """Seconds to delay the first training run, so that it does not compete with the node's startup."""
 LEARN_WITHIN_S: Final = 900
@@ -275,6 +277,7 @@ class Learner:
 
     async def run(self) -> None:
         """Train whenever the models are older than `LEARN_EVERY_S`, until cancelled."""
+        wakeup = _wakeups.Wakeup()
         # only jitter
         await trio.sleep(LEARN_FIRST_S + random.random() * self._spread_s)  # noqa: S311
         while True:
@@ -283,7 +286,10 @@ class Learner:
                     await self.learn()
                 except LocalError as error:
                     log.warning("could not update the models: %s", error)
-            await trio.sleep(LEARN_EVERY_S / 12)
+            if is_due(self.learned.at_ms, self._clock()):
+                await trio.sleep(_RETRY_S)
+            else:
+                await wakeup.wait_until(self._clock, self.learned.at_ms + LEARN_EVERY_S * 1000)
 
     async def learn(self) -> None:
         """Train the models now in a subprocess, and load the results.

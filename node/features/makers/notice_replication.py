@@ -20,6 +20,7 @@ from typing import Final
 import msgspec
 import trio
 
+from passby.node import _wakeups
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.features.items.persistent_maps import PersistentMaps
@@ -72,10 +73,9 @@ NOTICES_REFUSED_MAX: Final = 2048
 """Maximum number of dropped notices remembered, so that peers do not send them again."""
 
 PEERS_LOOK_S: Final = 5
-"""Seconds between checks for newly connected peers with which to exchange notices.
-
-The interval is short so that a node that comes online receives a recall within seconds.
-"""
+"""Deprecated and unused."""
+_PEERS_SETTLE_S: Final = 1
+"""Seconds over which changes of the peers are gathered, and in which a new peer is identified."""
 NOTICES_ASKED_AGAIN_S: Final = 3600
 """Seconds between repeated fetches from a peer, which recover any missed notices."""
 NOTICES_ASKED_IN_A_ROW_MAX: Final = 64
@@ -261,7 +261,9 @@ class NoticeReplicator:
         self._has: dict[PeerId, set[bytes]] = {}
         """Short IDs of the notices that each peer is known to have, once it has sent a fetch."""
         self._peer_scopes: dict[PeerId, trio.CancelScope] = {}
-        self._wakeup = trio.Event()
+        self._peer_wakeups: set[_wakeups.Wakeup] = set()
+        self._peers_changed = _wakeups.Wakeup()
+        _wakeups.network_changes(network).on_peers(self._peers_changed.set)
         self._moved = Buckets[PeerId](
             NOTICES_PEER_BYTES_PER_S, NOTICES_PEER_BURST, PEERS_METERED_MAX
         )
@@ -280,7 +282,8 @@ class NoticeReplicator:
                     if peer not in self._peer_scopes:
                         self._peer_scopes[peer] = scope = trio.CancelScope()
                         nursery.start_soon(self._run_peer_task, peer, scope)
-                await trio.sleep(PEERS_LOOK_S)
+                await self._peers_changed.wait()
+                await trio.sleep(_PEERS_SETTLE_S)
 
     async def add(self, notices: Iterable[SignedNotice], brought_by: PeerId) -> None:
         """Store and save verified notices, then announce new ones to callbacks and peers."""
@@ -288,8 +291,8 @@ class NoticeReplicator:
         if added:
             await self._stored_notices.save()
             self._notices.tell(added)
-            self._wakeup.set()
-            self._wakeup = trio.Event()
+            for wakeup in self._peer_wakeups:
+                wakeup.set()
 
     def neighbours(self) -> Mapping[PeerId, float]:
         """Return the connected peers, each with the time at which it connected."""
@@ -298,22 +301,25 @@ class NoticeReplicator:
     # --- client side -------------------------------------------------------------------------
 
     async def _run_peer_task(self, peer: PeerId, scope: trio.CancelScope) -> None:
+        self._peer_wakeups.add(wakeup := _wakeups.Wakeup())
         with scope:
             try:
-                await self._sync_peer(peer)
+                await self._sync_peer(peer, wakeup)
             except Exception:  # logged with its traceback
                 # A bug in passby or a library. The node keeps running, and the peer can still fetch
                 # notices from us.
                 log.exception("sending maker notices to %s failed because of a bug", peer)
+            finally:
+                self._peer_wakeups.remove(wakeup)
 
-    async def _sync_peer(self, peer: PeerId) -> None:
+    async def _sync_peer(self, peer: PeerId, wakeup: _wakeups.Wakeup) -> None:
         """Push new notices to a peer and periodically fetch its notices, until cancelled.
 
         Returns early if the peer does not support this protocol version.
         """
         next_fetch_s = trio.current_time()
         while True:
-            wakeup, wait_s = self._wakeup, NOTICES_ASKED_AGAIN_S
+            wait_s = NOTICES_ASKED_AGAIN_S
             try:
                 if trio.current_time() >= next_fetch_s:
                     await self._fetch(peer)
@@ -330,8 +336,7 @@ class NoticeReplicator:
             except LocalError as error:
                 log.warning("could not save maker notices: %s", error)
                 wait_s = NOTICES_RETRY_S
-            with trio.move_on_after(wait_s):
-                await wakeup.wait()
+            await wakeup.wait(trio.current_time() + wait_s)
 
     async def _fetch(self, peer: PeerId) -> None:
         """Fetch from a peer the notices that this node lacks."""
