@@ -34,7 +34,6 @@ _ACCEPTS: Final = 0.8
 _DECLINES: Final = 0.1
 _SHORTCUTS: Final = {
     "passby.node._wakeups.clock_jumps.CHECK_EVERY_S": DAY_S,
-    "passby.node._wakeups.clock_jumps.CHECK_EVERY_S": 3600,
     "passby.node.trade.open_trades.DESK_CHECK_S": 600,
     "passby.node.market.market.EXPIRE_EVERY_S": DAY_S,
     "passby.node.notifications.from_events.NEWS_LOOK_S": 3 * HOUR_S,
