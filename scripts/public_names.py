@@ -271,7 +271,8 @@ def calls_of(body: list[ast.stmt], within: str = "") -> Iterator[str]:
                 fields = [field for field in fields if "init=False" not in ast.unparse(field)]
                 params = [ast.unparse(field.target) + "?" * bool(field.value) for field in fields]
                 params = ["*"] * any(keyword.arg == "kw_only" for keyword in node.keywords) + params
-                yield " ".join([name, *("*" if param == "_" else param for param in params)])
+                params = ["*" if param == "_" else param for param in params]
+                yield " ".join([name, *_public_parameters(params)])
         elif isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             arguments = node.args
             positional = [arg.arg for arg in (*arguments.posonlyargs, *arguments.args)]
@@ -283,9 +284,17 @@ def calls_of(body: list[ast.stmt], within: str = "") -> Iterator[str]:
             params += ["*"] * bool(arguments.kwonlyargs) + [
                 arg.arg + "?" * bool(default) for arg, default in keyword_only
             ]
-            yield " ".join(
-                [within + name, *(param for param in params if param not in ("self", "cls"))]
-            )
+            yield " ".join([within + name, *_public_parameters(params)])
+
+
+def _public_parameters(params: list[str]) -> list[str]:
+    """Drop `self`, `cls` and optional `_x`. Of a required `_x`, only the position is public."""
+    public = [
+        "_" if param.startswith("_") else param
+        for param in params
+        if param not in ("self", "cls") and not (param.startswith("_") and param.endswith("?"))
+    ]
+    return public[:-1] if public[-1:] == ["*"] else public
 
 
 def main() -> None:
