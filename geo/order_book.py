@@ -259,6 +259,15 @@ class Book:
             heapq.heappop(self._expiry_hours)
         return expired_ids
 
+    def _next_expiry_ms(self) -> int | None:
+        """Return a time before which no listing expires, or None if the book is empty."""
+        if not self._expiry_hours:
+            return None
+        hour = self._expiry_hours[0]
+        if hour not in self._due:  # its listings were removed
+            return hour * 3_600_000
+        return int(self._matched["until_ms"][self._due.gather((hour,))].min())
+
     def reconcile(self, opened: Iterable[tuple[T, bytes, int | None]]) -> list[T]:
         """Reconcile the book with the complete set of open listings.
 

@@ -62,8 +62,9 @@ class Hosted:
 
     def __init__(self) -> None:
         self.has_partners: Callable[[], bool] = bool
-        self.changed_ms: int | None = None
-        """When the guest's data last changed, or None if backups do not follow changes."""
+        self._changed_ms: int | None = None
+        self.on_changed = Callbacks[Callable[[], None]]()
+        """Called when `changed_ms` has changed."""
         self.is_copied: Callable[[int], bool] = lambda _at_ms: True
         """Returns whether the data that was stored by a time needs no further backup."""
         self.keep_received: Callable[[Message], Awaitable[bool]] = _is_safe
@@ -72,3 +73,15 @@ class Hosted:
         """Returns the pages on which the guest can continue if the host is lost."""
         self.on_visit = Callbacks[Callable[[str], None]]()
         """Called with the HTTP method of each request from the guest's browser."""
+
+    @property
+    def changed_ms(self) -> int | None:
+        """When the guest's data last changed, or None if backups do not follow changes."""
+        return self._changed_ms
+
+    @changed_ms.setter
+    def changed_ms(self, at_ms: int | None) -> None:
+        if at_ms != self._changed_ms:
+            self._changed_ms = at_ms
+            for callback in self.on_changed:
+                callback()

@@ -13,8 +13,10 @@ give it new work, or an earlier deadline, sets that `Wakeup`:
 | `clock_jumps` | Notices a suspend, or a jump of the wall clock |
 | `network` | Reports changes of the peers and of this node's addresses |
 | `interfaces` | Notices changes of this machine's IP addresses |
+| `directories` | Notices changes of files |
 """
 
+from passby.node import _wakeups
 from passby.node._wakeups.clock_jumps import on_clock_jump
 from passby.node._wakeups.network import NetworkChanges, network_changes
 from passby.node._wakeups.wakeup import Wakeup

@@ -15,7 +15,7 @@ class NetworkChanges:
         self.on_peers = Callbacks[Callable[[], None]]()
         """A peer has connected or disconnected, or its connections have changed."""
         self.on_identified = Callbacks[Callable[[], None]]()
-        """A connected peer has proved its device key. See `PeerIdentities.of`."""
+        """A peer has proved its device key, or the user's trust in a device has changed."""
         self.on_addresses = Callbacks[Callable[[], None]]()
         """This node's IP addresses, relays, port mappings or reachability may have changed."""
 

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import logging
+import math
 from typing import Final
 
 import trio
 
+from passby.node import _wakeups
 from passby.node.storage.chains import Chains
 
-_CHECK_EVERY_S: Final = 30
-"""Seconds between checks. A peer that reports its time triggers one immediately."""
+_RECHECK_S: Final = 30
+"""Seconds between checks while the clock seems wrong. It may catch up, or be accepted."""
 
 _log = logging.getLogger(__name__)
 
@@ -31,5 +33,13 @@ async def monitor_clock(chains: Chains) -> None:
         elif problem is None and was_wrong:
             _log.info("the clock check passes again; signing resumes", extra={"kind": "clock_ok"})
         was_wrong = problem is not None
-        with trio.move_on_after(_CHECK_EVERY_S):
-            await chains.clock_guard.wait_for_sample()
+        await _wait_for_change(chains, _RECHECK_S if was_wrong else math.inf)
+
+
+async def _wait_for_change(chains: Chains, timeout_s: float) -> None:
+    """Wait until a peer reports its time or the clock jumps."""
+    with (
+        trio.move_on_after(timeout_s) as scope,
+        _wakeups.on_clock_jump(chains.now_ms, lambda _skipped_ms: scope.cancel()),
+    ):
+        await chains.clock_guard.wait_for_sample()

@@ -22,14 +22,17 @@ from typing import Final
 import trio
 
 from passby.node import installation
+from passby.node._wakeups import directories as _directories
 from passby.node.installation import Snapshot
 from passby.node.version import own_version
 
 _POLL_S: Final = 5
-"""Seconds between scans of the installed files. A scan costs a few milliseconds.
+"""Seconds between scans of the installed files during an upgrade, or without notifications.
 
-The installation counts as settled once two consecutive scans are equal.
+A scan costs a few milliseconds. The installation counts as settled once two in a row are equal.
 """
+_RESCAN_S: Final = 600
+"""Seconds between scans otherwise, because a network file system sends no notifications."""
 _TRIAL_TIMEOUT_S: Final = 600
 """Seconds allowed for the trial start, which may compile every module on a slow machine."""
 _RETRY_FIRST_S: Final = 120
@@ -63,7 +66,7 @@ class UpgradeWatcher:
         self._rejected = None
 
     async def run(self, restart: Callable[[], None]) -> None:
-        """Poll for an upgrade, then call `restart` and return once it has passed a trial start.
+        """Wait for an upgrade, then call `restart` and return once it has passed a trial start.
 
         Returns immediately if no snapshot of the installation was taken at startup.
         """
@@ -75,7 +78,10 @@ class UpgradeWatcher:
         previous, reported = original, None
         retry_at_s, backoff_s = 0.0, _RETRY_FIRST_S
         while True:
-            await trio.sleep(_POLL_S)
+            if previous == original:
+                await _wait_for_change(original)
+            else:
+                await trio.sleep(_POLL_S)
             current = await trio.to_thread.run_sync(installation.snapshot)
             if trio.current_time() >= retry_at_s:
                 self.retry()
@@ -122,6 +128,22 @@ class UpgradeWatcher:
             return None
         output = result.stderr.decode(errors="replace").strip()[-_ERROR_CHARS_MAX:]
         return output or f"exit status {result.returncode}"
+
+
+async def _wait_for_change(original: Snapshot) -> None:
+    """Return when the installation may differ from `original`."""
+    package = str(installation.PACKAGE_DIRECTORY)
+    folders = {Path(package + name.rpartition("/")[0]) for name in original.files}
+    for metadata in map(Path, original.distributions):
+        folders |= {metadata, metadata.parent}
+    try:
+        with _directories.watching(folders) as changed:
+            if await trio.to_thread.run_sync(installation.snapshot) == original:
+                with trio.move_on_after(_RESCAN_S):
+                    await changed()
+                await trio.sleep(1)  # an installer changes many files
+    except OSError:
+        await trio.sleep(_POLL_S)
 
 
 def _unfinished_install(original: Snapshot, current: Snapshot) -> str | None:

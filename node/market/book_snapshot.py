@@ -15,7 +15,7 @@ import logging
 import math
 import os
 import zipfile
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -30,7 +30,7 @@ from passby.geo.order_book import Book
 from passby.node.parsing.import_file_helpers import DAMAGED_ZIP
 
 SHELF_EVERY_S: Final = 60
-"""Seconds between checks of whether the order books have changed enough for a new snapshot."""
+"""Seconds from a change of the order books to the check of whether to save a new snapshot."""
 SHELF_CHANGED_MIN: Final = 1_000
 """Minimum number of listing insertions and removals before a new snapshot is saved.
 
@@ -62,6 +62,16 @@ async def save_periodically(
         books: returns the books, or None while they are out of sync with the ledger.
         read_by: returns the version of the lexicon that classified the listings' names.
     """
+    await _save_after_changes(path, books, read_by, trio.lowlevel.checkpoint)
+
+
+async def _save_after_changes(
+    path: Path,
+    books: Callable[[], Books | None],
+    read_by: Callable[[], str],
+    changed: Callable[[], Awaitable[object]],
+) -> None:
+    """Run `save_periodically`, but sleep in `changed` while there are too few changes to save."""
     saved_changes, saved_s = 0, -math.inf
     while True:
         await trio.sleep(SHELF_EVERY_S)
@@ -69,13 +79,15 @@ async def save_periodically(
         if current_books is None:
             continue
         changes = sum(book.changes for book in current_books)
+        lot_count = sum(map(len, current_books))
+        if changes - saved_changes < max(SHELF_CHANGED_MIN, lot_count // SHELF_CHANGED_PART):
+            await changed()
+            continue
         is_recent = trio.current_time() - saved_s < _REWRITE_AFTER_S
         if is_recent and changes - saved_changes < _REWRITE_CHANGES and path.exists():  # noqa: ASYNC240 - a quick check
             continue
-        lot_count = sum(map(len, current_books))
-        if changes - saved_changes >= max(SHELF_CHANGED_MIN, lot_count // SHELF_CHANGED_PART):
-            await save_snapshot(path, current_books, read_by())
-            saved_changes, saved_s = changes, trio.current_time()
+        await save_snapshot(path, current_books, read_by())
+        saved_changes, saved_s = changes, trio.current_time()
 
 
 async def save_snapshot(path: Path, books: Books, read_by: str = "") -> None:

@@ -28,6 +28,7 @@ import trio
 from passby.geo.cells import cell_text, parent_at, resolution_of
 from passby.ledger.entry_drafts import Change, Draft
 from passby.ledger.open_lots import said_in
+from passby.node import _wakeups
 from passby.node.callbacks import Callbacks
 from passby.node.home._state import transactions as _transactions
 from passby.node.home.atomic_files import PrivateFile
@@ -65,7 +66,7 @@ from passby.protocol.trade import Trade
 from passby.protocol.units import Unit
 
 PAUSE_CHECK_S: Final = 60
-"""Maximum seconds between checks for due pauses, because clocks can jump and machines sleep."""
+"""Deprecated and unused."""
 PAUSED_MAX: Final = 1000
 """Deprecated and unused."""
 REPLACED_MAX: Final = 1000
@@ -126,7 +127,7 @@ class OwnOffers:
         self._successors = Successors(lister.chains)
         self.have_moved = False
         """Whether the start-up relocation of listings is done. Do not edit listings before then."""
-        self._due = trio.Event()
+        self._due = _wakeups.Wakeup()
         self.on_changed = Callbacks[Callable[[bytes, bytes], None]]()
         """Callbacks that receive the IDs of a replaced listing and of its replacement."""
         self._others: Callable[[], Collection[bytes]] = tuple
@@ -437,17 +438,12 @@ class OwnOffers:
         self.have_moved = True
         self._on_resumed()  # requests for removed listings could not be judged until now
         while True:
-            self._due = trio.Event()
             try:
                 await self.tidy()
             except LocalError as error:
                 log.warning("could not update one of your offers; will retry: %s", error)
-            now_ms = self._node.clock()
             times = [*self.paused().values(), *(start for start, _ in self.paused_ahead().values())]
-            ends_s = [(at_ms - now_ms) / 1000 for at_ms in times if at_ms]
-            wait_s = min(max(min(ends_s), 1), PAUSE_CHECK_S) if ends_s else float("inf")
-            with trio.move_on_after(wait_s):
-                await self._due.wait()
+            await self._due.wait_until(self._node.clock, min(filter(None, times), default=None))
 
     async def move_house(self) -> int:
         """Move listings from the node's previous location to its current one, and count them.

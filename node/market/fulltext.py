@@ -26,6 +26,7 @@ from passby.geo.order_book import Book
 from passby.ledger.fulltext_sqlite import LotText, TextIndex
 from passby.ledger.open_lots import said_in
 from passby.ledger.reader_sqlite import SqliteReader
+from passby.node import _wakeups
 from passby.node.market.limits import TEXT_BATCH
 from passby.node.storage.chains import Chains
 from passby.protocol.errors import LocalError
@@ -43,7 +44,7 @@ After a restore there can be 100,000. The search then runs without waiting, and 
 only by product type.
 """
 TEXT_EVERY_S: Final = 0.5
-"""Seconds between checks of whether the full-text index needs a flush."""
+"""Minimum seconds between background flushes of the full-text index."""
 _BUFFERED_MAX_S: Final = 60
 """Seconds between flushes of less than a full batch. A search or an erasure flushes at once.
 
@@ -78,6 +79,7 @@ class WordSearch:
         self._needs_reconcile = True
         """Whether updates may have been missed, so the index must be reconciled with the books."""
         self._index_lock = trio.Lock()
+        self._wakeup = _wakeups.Wakeup()
 
     def put(self, lot: BookLot, said: Offer | Request) -> None:
         """Queue a listing that was added to an order book for indexing. `said` is its payload."""
@@ -93,6 +95,7 @@ class WordSearch:
         """Queue a listing for secure deletion, so that none of its words remain in the file."""
         self._pending.pop(lot_id, None)
         self._erased.add(lot_id)
+        self._wakeup.set()
 
     async def flush_erasures(self) -> None:
         """Return once the listings that were passed to `erase` have left the file."""
@@ -101,13 +104,15 @@ class WordSearch:
             pass  # another task may still be writing them
 
     def _has_room(self, lot_id: bytes) -> bool:
+        if not self._pending or len(self._pending) + 1 >= TEXT_BATCH:
+            self._wakeup.set()
         if len(self._pending) < TEXT_PENDING_MAX or lot_id in self._pending:
             return True
         self._needs_reconcile = True
         return False
 
     async def run(self, books: Callable[[], tuple[Book, Book] | None]) -> None:
-        """Flush queued updates periodically until cancelled, and then close the index.
+        """Flush queued updates in batches until cancelled, and then close the index.
 
         Returns at once if the index is in memory.
 
@@ -119,11 +124,15 @@ class WordSearch:
         try:
             due_s = trio.current_time()
             while True:
-                is_urgent = self._needs_reconcile or self._erased
-                if is_urgent or len(self._pending) >= TEXT_BATCH or trio.current_time() >= due_s:
+                if self._is_urgent() or (self._pending and trio.current_time() >= due_s):
                     await self._sync_once(books)
                     due_s = trio.current_time() + _BUFFERED_MAX_S
-                await trio.sleep(TEXT_EVERY_S)
+                    await trio.sleep(TEXT_EVERY_S)
+                elif self._pending:
+                    await self._wakeup.wait(due_s)
+                else:
+                    await self._wakeup.wait()
+                    due_s = trio.current_time() + _BUFFERED_MAX_S
         finally:
             # Close the file before returning: the data directory may be deleted as soon as the node
             # stops.
@@ -134,6 +143,9 @@ class WordSearch:
                     if self._index is not None:
                         await trio.to_thread.run_sync(self._index.close)
                         self._index = None
+
+    def _is_urgent(self) -> bool:
+        return self._needs_reconcile or bool(self._erased) or len(self._pending) >= TEXT_BATCH
 
     async def _sync_once(self, books: Callable[[], tuple[Book, Book] | None]) -> None:
         try:
@@ -243,7 +255,11 @@ class WordSearch:
 
         if self._path is None:
             return attempt_twice()
-        return await trio.to_thread.run_sync(attempt_twice)
+        try:
+            return await trio.to_thread.run_sync(attempt_twice)
+        finally:
+            if self._needs_reconcile:
+                self._wakeup.set()
 
     async def _with_reader(self, work: Callable[[SqliteReader], T]) -> T:
         if self._path is None:

@@ -9,7 +9,7 @@ from typing import Final
 
 # --- Order books -------------------------------------------------------------------------
 EXPIRE_EVERY_S: Final = 30
-"""Seconds between sweeps that remove expired listings. Matching also checks expiry itself."""
+"""Minimum seconds between sweeps for expired listings. Matching also checks expiry itself."""
 BOOKS_REST_S: Final = 1.0
 """Seconds without new entries after which a lagging node is considered to have caught up."""
 

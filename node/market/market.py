@@ -45,6 +45,7 @@ from passby.ledger.open_lots import (
 )
 from passby.ledger.repair_sqlite import ChainRepair
 from passby.ledger.stale_listings import stale_listings
+from passby.node import _wakeups
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.market.find_lots import (
@@ -156,6 +157,9 @@ class Market:
         """The new listings that arrived while their chain was outdated, oldest first."""
         self._restoring: set[LotPlace] = set()
         """The listings in the backlog that trigger `on_lot`, such as an unblocked author's."""
+        self._sweep_due = _wakeups.Wakeup()
+        self.on_added(self._sweep_due.set)
+        self.on_removed(self._sweep_due.set)
         chains.on_repaired(self._on_repaired)
         chains.on_heads(self._release_stale)
         chains.on_records(self._on_records)
@@ -184,6 +188,9 @@ class Market:
                         self._note_removed(lot_id)
                 self.changed.tell()
                 await trio.sleep(EXPIRE_EVERY_S)
+                expiries_ms = (book._next_expiry_ms() for book in self._books)  # noqa: SLF001 - private
+                next_ms = min(filter(None, expiries_ms), default=None)
+                await self._sweep_due.wait_until(self._clock, next_ms)
 
     def adopt(self, offers: Book, requests: Book) -> None:
         """Start from a snapshot of the order books instead of reading every listing.
@@ -345,6 +352,7 @@ class Market:
                 if remaining != stock.remaining:
                     self.offers.set_remaining(stock.lot_id, stock.remaining)
                     self.changed.note(stock.lot_id, stock.remaining)
+                    self._sweep_due.set()
             elif stock.remaining:
                 record = self._chains.reader.record_at(*position)
                 if record is not None:

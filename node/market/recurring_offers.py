@@ -8,6 +8,7 @@ Reservations on the previous occurrence remain valid. Closing the offer ends the
 from __future__ import annotations
 
 import logging
+import math
 from calendar import monthrange
 from datetime import timedelta, tzinfo
 from pathlib import Path
@@ -18,6 +19,7 @@ import trio
 from msgspec import Meta
 
 from passby.ledger.open_lots import cell_until
+from passby.node import _wakeups
 from passby.node.clock import Clock
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.market.edit_own_listings import OwnOffers
@@ -35,7 +37,7 @@ REPEATS_MAX: Final = 256
 REPEAT_MIN_S: Final = 3600
 """Minimum interval of a recurring offer, because each occurrence is an entry that peers store."""
 REPEAT_CHECK_S: Final = 3600
-"""Maximum seconds between checks for expired recurring offers: clocks jump and machines sleep."""
+"""Seconds before a recurring offer that could not be relisted is tried again."""
 
 _DAY_S: Final = 86_400
 _EVERY_MAX_S: Final = 366 * _DAY_S
@@ -65,7 +67,8 @@ class RecurringOffers:
         self._offers = offers
         self._chains = chains
         self._clock = clock
-        self._wakeup = trio.Event()
+        self._wakeup = _wakeups.Wakeup()
+        self._retry_s = math.inf
 
     def held(self) -> dict[bytes, Repeat]:
         """Return the schedule of each recurring offer, by the offer's original ID."""
@@ -123,15 +126,13 @@ class RecurringOffers:
     async def run(self) -> None:
         """Relist recurring offers as they expire, until cancelled."""
         while True:
-            self._wakeup = trio.Event()
+            self._retry_s = math.inf
             try:
                 next_ms = await self.look()
             except LocalError as error:
                 log.warning("could not relist a recurring offer; will retry: %s", error)
-                next_ms = None
-            rest_s = float("inf") if next_ms is None else (next_ms - self._clock()) / 1000
-            with trio.move_on_after(max(1, min(rest_s, REPEAT_CHECK_S))):
-                await self._wakeup.wait()
+                next_ms, self._retry_s = None, trio.current_time() + REPEAT_CHECK_S
+            await self._wakeup.wait_until(self._clock, next_ms, self._retry_s)
 
     async def look(self) -> int | None:
         """Relist the expired recurring offers, and return the next expiry time, if there is one.
@@ -156,6 +157,7 @@ class RecurringOffers:
                     await self._offers.change(first, changes)
                 except (RefusedError, UsageError) as error:
                     log.warning("stopped repeating %s: %s", first.hex()[:12], error)
+                    self._retry_s = trio.current_time() + REPEAT_CHECK_S
                     continue  # carry on with the other offers
                 end_ms = changes["until_ms"]
             expiries.append(end_ms)

@@ -14,8 +14,9 @@ restore.
 from __future__ import annotations
 
 import logging
+import math
 import secrets
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
@@ -24,7 +25,7 @@ from typing import Final, NamedTuple
 import msgspec
 import trio
 
-from passby.node import _community
+from passby.node import _community, _wakeups
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.data_directory import SEED_BYTES
 from passby.node.messages.backup_host import BACKUP_PROTOCOL
@@ -61,7 +62,7 @@ BACKUP_EVERY_S: Final = 24 * 3600
 A day's changes can be entered again by hand.
 """
 BACKUP_LOOK_S: Final = 5
-"""Seconds between checks for a connected peer that is due to receive a backup."""
+"""Seconds between attempts while a backup is due but cannot be created."""
 BACKUP_ASK_AGAIN_S: Final = 300
 """Seconds to wait before offering a backup again to a peer that did not store it.
 
@@ -70,6 +71,8 @@ The peer's user may agree at any time, and will then want to see that it works.
 BACKUP_PLACES_MAX: Final = 16
 """Maximum number of keepers to remember: the user's other devices and a few neighbours."""
 
+_GATHER_S: Final = 2
+"""Seconds to wait after a change, in which a new peer can send this device's missing entries."""
 _UNCHANGED_S: Final = 20 * 24 * 3600
 """Age at which a guest's backup is renewed without a change, before it counts as outdated."""
 _GUEST_PAUSE_S: Final = 30
@@ -180,6 +183,18 @@ class DailyBackup:
         """
         self.lacks_things = False
         """Whether the last backup left out the user's items, to be small enough to upload."""
+        self._wakeup = _wakeups.Wakeup()
+        changes = _wakeups.network_changes(network)
+        changes.on_peers(self._wakeup.set)
+        changes.on_identified(self._wakeup.set)
+        circle.on_changed(self._wakeup.set)
+        chains.on_freed(self._wakeup.set)
+        chains.on_heads(self._on_heads)
+        self._hosted.on_changed(self._wakeup.set)
+
+    def _on_heads(self, authors: Iterable[bytes]) -> None:
+        if self._chains.author in authors:  # this device may have named another mailbox
+            self._wakeup.set()
 
     @property
     def is_on(self) -> bool:
@@ -206,9 +221,30 @@ class DailyBackup:
             return
         while True:
             await self._upload_if_due(self._certificate)
-            await trio.sleep(BACKUP_LOOK_S)
+            await self._wakeup.wait_until(self._chains.now_ms, self._stale_ms(), self._retry_s())
+            await trio.sleep(_GATHER_S)
             if self._hosted.changed_ms is not None:
                 await trio.sleep_until(self._paused_until_s)
+
+    def _stale_ms(self) -> int | None:
+        """Return the time at which the next of the stored backups stops being fresh."""
+        times_ms = [place.made_at_ms + self._fresh_s() * 1000 for place in self.places()]
+        times_ms.append(self._hosted.changed_ms or 0)  # ahead if the clock was set back
+        now_ms = self._chains.now_ms()
+        return min((at_ms for at_ms in times_ms if at_ms > now_ms), default=None)
+
+    def _retry_s(self) -> float:
+        """Return the trio time at which a failed upload may be repeated."""
+        if any(self._due_keepers()) and not self._chains.is_closed(self._chains.author):
+            return trio.current_time() + BACKUP_LOOK_S - _GATHER_S
+        return min(self._attempted_at_s.values(), default=math.inf) + self._retry_pause_s()
+
+    def _retry_pause_s(self) -> int:
+        is_patient = self._hosted.changed_ms is None or self.fault
+        return BACKUP_ASK_AGAIN_S if is_patient else _GUEST_PAUSE_S
+
+    def _fresh_s(self) -> int:
+        return BACKUP_EVERY_S if self._hosted.changed_ms is None else _UNCHANGED_S
 
     async def _upload_if_due(self, certificate: Certificate) -> None:
         keepers = list(self._due_keepers())
@@ -297,9 +333,8 @@ class DailyBackup:
     def _due_keepers(self) -> Iterator[_Keeper]:
         """Yield the connected peers that are due to receive our backup, in order of preference."""
         now_s = trio.current_time()
-        is_patient = self._hosted.changed_ms is None or self.fault
         for key, at_s in list(self._attempted_at_s.items()):
-            if now_s >= at_s + (BACKUP_ASK_AGAIN_S if is_patient else _GUEST_PAUSE_S):
+            if now_s >= at_s + self._retry_pause_s():
                 del self._attempted_at_s[key]
         fresh = {place.author for place in self.places() if self._is_fresh(place)}
         has_neighbour = any(self._is_fresh(place) for place in self.places() if not place.own)
@@ -321,8 +356,7 @@ class DailyBackup:
         now_ms, changed_ms = self._chains.now_ms(), self._hosted.changed_ms
         if changed_ms is not None and place.made_at_ms <= changed_ms <= now_ms:
             return False
-        fresh_s = BACKUP_EVERY_S if changed_ms is None else _UNCHANGED_S
-        return 0 <= now_ms - place.made_at_ms < fresh_s * 1000
+        return 0 <= now_ms - place.made_at_ms < self._fresh_s() * 1000
 
     def _connected_keepers(self) -> Iterator[_Keeper]:
         """Yield the connected peers that may store our backup.

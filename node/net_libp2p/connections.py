@@ -6,7 +6,8 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable, Sequence
+import math
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from functools import lru_cache
 from typing import Any, Final, Protocol
 from weakref import WeakSet
@@ -16,13 +17,20 @@ from libp2p.abc import INotifee
 from libp2p.peer.id import ID
 from multiaddr import Multiaddr
 
+from passby.node import _wakeups
 from passby.node.net_libp2p.hardening import GuardedHost, is_relayed
-from passby.node.net_libp2p.links import CLOSE_TEXTS, Link, surplus_links
+from passby.node.net_libp2p.links import (
+    CLOSE_TEXTS,
+    INFRASTRUCTURE_IDLE_S,
+    INFRASTRUCTURE_IN_S,
+    Link,
+    surplus_links,
+)
 from passby.node.net_libp2p.peer_classifier import AddressPolicy, PeerClassifier
 from passby.node.network.interface import PeerId
 
 REVIEW_EVERY_S: Final = 5
-"""Seconds between checks for expired infrastructure links and for changed public addresses."""
+"""Minimum seconds between checks for expired infrastructure links."""
 
 _log = logging.getLogger("passby.net")
 _CACHED_MAX: Final = 2048
@@ -71,6 +79,9 @@ class Connections:
         self._observer = observer
         self._registered: WeakSet[Any] = WeakSet()
         self._nursery: trio.Nursery | None = None
+        self._in_use: Collection[PeerId] = ()
+        """A live view of the servers that this node needs all the time."""
+        self._review_due = _wakeups.Wakeup()
         self._swarm.register_notifee(_Notifee(self))
 
     def start(self, nursery: trio.Nursery) -> None:
@@ -141,6 +152,7 @@ class Connections:
         else:
             _log.debug("infrastructure peer connected: %r", link.info.agent, extra={"peer": peer})
             self._drop_surplus()
+            self._review_due.set()
 
     async def wait_for_class(self, connection: Any) -> None:
         """Wait until it is known whether a connection's peer speaks passby, or it has left."""
@@ -204,6 +216,8 @@ class Connections:
     def _drop_surplus(self) -> None:
         if len(self.all) == len(self.neighbours):
             return
+        for peer in self._in_use:
+            self.mark_used(peer)
         counts = {str(peer): len(group) for peer, group in self._swarm.connections.items()}
         has_infrastructure = any(
             link.classified.is_set() and not link.is_neighbour for link in self.all.values()
@@ -217,12 +231,23 @@ class Connections:
     async def _review(self) -> None:
         announced: Sequence[str] = ()
         while True:
-            await trio.sleep(REVIEW_EVERY_S)
             self._drop_surplus()
             if (current := tuple(self._observer.public_addresses())) != announced:
                 announced = current
                 for peer in self.all:
                     self._spawn(self.classifier.push, peer)
+            earliest_s = trio.current_time() + REVIEW_EVERY_S
+            await self._review_due.wait(max(earliest_s, self._next_expiry_s()))
+
+    def _next_expiry_s(self) -> float:
+        expiries_s = (
+            link.since_s + INFRASTRUCTURE_IN_S
+            if link.used_s is None
+            else link.used_s + INFRASTRUCTURE_IDLE_S
+            for link in self.all.values()
+            if not link.is_neighbour
+        )
+        return min(expiries_s, default=math.inf)
 
 
 class _Notifee(INotifee):  # type: ignore[misc]  # libp2p's classes are untyped here

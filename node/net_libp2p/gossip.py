@@ -8,6 +8,7 @@ message without penalising the sender, and control messages are bounded.
 from __future__ import annotations
 
 import logging
+import math
 import time
 from collections.abc import Awaitable, Callable
 from typing import Any, Final
@@ -25,6 +26,7 @@ from libp2p.pubsub.score import ScoreParams, TopicScoreParams
 from libp2p.pubsub.validators import signature_validator
 from libp2p.utils.varint import read_varint_prefixed_bytes_limited
 
+from passby.node import _wakeups
 from passby.node.net_libp2p import limits
 from passby.node.net_libp2p.circuit import circuit_under
 from passby.node.net_libp2p.hardening import GuardedHost, reset_quietly
@@ -84,14 +86,68 @@ IsMuted = Callable[[str], bool]
 class GuardedGossip(GossipSub):  # type: ignore[misc]  # libp2p's classes are untyped here
     """The GossipSub router, which chooses the peers that receive each message."""
 
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._activity = _wakeups.Wakeup()
+        self._is_guest: Callable[[], bool] = bool
+        """Returns whether this is a guest's node. Its host syncs with it, so it needs no IHAVE."""
+
     async def heartbeat(self) -> None:
-        """Run the heartbeat loop forever. If a heartbeat fails, log the error and continue."""
+        """Run heartbeats after messages and membership changes, forever. Failures are logged.
+
+        libp2p's method would also run them while the meshes and the message cache stay as they are.
+        A guest runs a single heartbeat after a membership change, to join its host's mesh.
+        """
         while True:
-            try:
-                await super().heartbeat()
-            except Exception as error:  # noqa: BLE001 - peers' messages shape the router's state
-                _log.warning("a gossip heartbeat failed: %r", error)
-            await trio.sleep(self.heartbeat_interval)
+            await self._activity.wait(self._next_backoff_end_s())
+            for _ in range(1 if self._is_guest() else self.mcache.history_size + 1):
+                try:
+                    await self._beat()
+                except Exception as error:  # noqa: BLE001 - peers' messages shape the router's state
+                    _log.warning("a gossip heartbeat failed: %r", error)
+                await trio.sleep(self.heartbeat_interval)
+
+    async def _beat(self) -> None:
+        """Run the steps of libp2p's heartbeat, except those that `new_pubsub` turns off."""
+        grafts, prunes = self.mesh_heartbeat()
+        self.fanout_heartbeat()
+        await self._emit_control_msgs(grafts, prunes, self.gossip_heartbeat())
+        self.mcache.shift()
+        self.scorer.on_heartbeat()
+        self._periodic_security_cleanup()
+        for topic in list(self.mesh):
+            await self._maintain_mesh_quality(topic)
+        self._prune_idontwant_entries()
+
+    def _next_backoff_end_s(self) -> float:
+        """Return the trio time at which a pruned peer may be grafted into a mesh that needs it."""
+        if self._is_guest():
+            return math.inf
+        now_unix_s = time.time()
+        waits_s = (
+            until_unix_s - now_unix_s
+            for topic, backoffs in self.back_off.items()
+            if topic in self.mesh and len(self.mesh[topic]) < self.degree_low
+            for until_unix_s in backoffs.values()
+            # One that ended during the last heartbeat's pause has not been acted on yet.
+            if until_unix_s > now_unix_s - 2 * self.heartbeat_interval
+        )
+        return trio.current_time() + float(min(waits_s, default=math.inf))
+
+    def add_peer(self, peer_id: ID, protocol_id: Any) -> None:
+        """Start routing to a peer."""
+        self._activity.set()
+        super().add_peer(peer_id, protocol_id)
+
+    def remove_peer(self, peer_id: ID) -> None:
+        """Stop routing to a peer."""
+        self._activity.set()
+        super().remove_peer(peer_id)
+
+    async def join(self, topic: str) -> None:
+        """Build the mesh of a topic."""
+        await super().join(topic)
+        self._activity.set()
 
     async def publish(self, msg_forwarder: ID, pubsub_msg: rpc_pb2.Message) -> None:
         """Forward a validated message, or send one of this node's own.
@@ -101,7 +157,9 @@ class GuardedGossip(GossipSub):  # type: ignore[misc]  # libp2p's classes are un
         timestamps. The node's own messages also go to subscribers outside the mesh, up to the
         maximum mesh size, so that none is lost while the mesh is still empty.
         """
-        self.mcache.put(pubsub_msg)
+        if not self._is_guest():
+            self.mcache.put(pubsub_msg)
+            self._activity.set()
         assert self.pubsub is not None
         targets = set(
             self._get_peers_to_send(
@@ -141,6 +199,8 @@ class GuardedGossip(GossipSub):  # type: ignore[misc]  # libp2p's classes are un
         """Handle an RPC's control messages, after dropping irrelevant and excess ones."""
         _trim_control(rpc.control, set(self.mesh))
         await super().handle_rpc(rpc, sender_peer_id)
+        if rpc.control.graft or rpc.control.prune or rpc.control.idontwant:
+            self._activity.set()
 
 
 def _control_size(control: rpc_pb2.ControlMessage) -> int:
@@ -425,6 +485,11 @@ class GuardedPubsub(Pubsub):  # type: ignore[misc]  # libp2p's classes are untyp
         """Record that a peer has joined or left a topic. Overlong topic names are ignored."""
         if len(sub_message.topicid) <= GOSSIP_TOPIC_MAX:
             super().handle_subscription(origin_id, sub_message)
+            self.router._activity.set()
+
+    async def _validation_cache_cleanup(self) -> None:
+        """Do nothing, because `push_msg` does not use libp2p's cache. This task must not end."""
+        await trio.sleep_forever()
 
     def notify_subscriptions(self, publish_message: rpc_pb2.Message) -> None:
         """Do nothing. The validator delivers messages, so libp2p's queues are never read."""

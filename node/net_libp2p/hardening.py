@@ -37,6 +37,7 @@ from libp2p.tools.anyio_service import Service
 from libp2p.tools.anyio_service.trio_manager import TrioManager
 from libp2p.transport.upgrader import TransportUpgrader
 
+from passby.node import _wakeups
 from passby.node.net_libp2p import limits
 from passby.node.net_libp2p.addresses import new_tcp
 from passby.node.net_libp2p.noise_fast_path import SecureLine
@@ -115,6 +116,16 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
         """Callback that returns the level at which to log that the peer is unresponsive."""
         self.is_hosting_link: Callable[[], bool] = bool
         """Callback that returns whether this connects a guest and its host on one machine."""
+        self._sweep_due = _wakeups.Wakeup()
+
+    async def _stale_stream_sweeper(self) -> None:
+        """Reclaim closed streams as libp2p does, but only after a stream was opened or closed."""
+        while True:
+            if not any(stream.closed for stream in self.streams.values()):
+                await self._sweep_due.wait()
+            await trio.sleep(yamux._STALE_STREAM_SWEEP_INTERVAL)
+            async with self.streams_lock:
+                self._sweep_stale_streams()
 
     async def _write_frame(self, data: bytes) -> None:
         await self._write_whole_frame(data)
@@ -166,6 +177,8 @@ class GuardedYamux(yamux.Yamux):  # type: ignore[misc]  # libp2p's classes are u
                 frame_type == yamux.TYPE_DATA and not flags and length <= yamux.MAX_WINDOW_SIZE
             )
             if not is_plain or stream_id not in self.streams:
+                if flags and frame_type != yamux.TYPE_PING:
+                    self._sweep_due.set()
                 if has_delivered:
                     # The next frame may be a reset, which discards unread data. Let waiting readers
                     # run first. This takes two rounds, because they may run before or after this

@@ -14,11 +14,11 @@ from __future__ import annotations
 import logging
 import math
 from collections.abc import Callable, Iterable
-from contextlib import suppress
 from typing import Final, Literal
 
 import trio
 
+from passby.node import _wakeups
 from passby.node.net_libp2p.autonat_tester import AutonatTester
 from passby.node.net_libp2p.circuit import relay_in, split_circuit
 from passby.node.net_libp2p.host import Libp2pNetwork
@@ -36,8 +36,11 @@ from passby.node.network.token_bucket import Bucket
 from passby.protocol.discovery_messages import SeenAddress
 from passby.protocol.errors import LocalError, RemoteError
 
-_POLL_S: Final = 1.0
-"""Seconds between checks for lost relays and changed addresses."""
+_LEAVE_WITHIN_S: Final = 1.0
+_SEARCH_PAUSE_S: Final = 0.5
+"""Minimum seconds between checks for new servers, which connect in bursts."""
+_CANDIDATES_AGAIN_S: Final = 10
+"""Seconds between checks for a server that may be tried, while more are needed and none is."""
 _SEARCH_SERVERS_MAX: Final = 16
 """Maximum number of servers tried in one search for relays."""
 _SEARCH_DIALS_AT_ONCE: Final = 4
@@ -108,6 +111,10 @@ class PublicReachability:
         self._local_addresses: frozenset[str] = frozenset()
         self._addresses: list[str] = []
         self._changed = trio.Event()
+        self._update_due, self._search_due = _wakeups.Wakeup(), _wakeups.Wakeup()
+        changes = _wakeups.network_changes(network)
+        for on_change in (network._on_link_changed, changes.on_peers, changes.on_addresses):
+            on_change(self._update_due.set)
 
     @property
     def state(self) -> State:
@@ -148,14 +155,14 @@ class PublicReachability:
         """
         self._reachability.retest_publicly = self._tester.retest
         self._reachability.on_forgotten = self._tester.request_test
+        self._network._links._in_use = self._held.keys()
         try:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(self._keep_searching)
                 nursery.start_soon(self._keep_testing)
                 while True:
                     self._update()
-                    await self._keep_connections()
-                    await trio.sleep(_POLL_S)
+                    await self._update_due.wait()
         finally:
             self._reachability.retest_publicly = None
             servers = set(self._held)
@@ -165,7 +172,7 @@ class PublicReachability:
             self._searched, self._give_up_s = trio.Event(), math.inf
             self._publish([])
             servers -= {*self._circuits(), *self._network.connected_since()}
-            with trio.CancelScope(shield=True), trio.move_on_after(_POLL_S):
+            with trio.CancelScope(shield=True), trio.move_on_after(_LEAVE_WITHIN_S):
                 async with trio.open_nursery() as nursery:
                     for peer in servers:
                         nursery.start_soon(self._network.disconnect, peer)
@@ -209,6 +216,7 @@ class PublicReachability:
         if self._needs_relay:
             addresses += [circuits[peer] for peer in self._held]
         self._publish(addresses)
+        self._search_due.set()
 
     def _notice_new_ip(self) -> None:
         local = frozenset(text for text in self._network.addresses() if not relay_in(text))
@@ -256,13 +264,6 @@ class PublicReachability:
             self._server_pauses.reset(server.address)  # it has lasted, so it is not flapping
         self._release(peer)
 
-    async def _keep_connections(self) -> None:
-        """Mark the observers as in use. The network closes idle connections to servers."""
-        for server in list(self._held.values()):
-            if self._network.link_since(server.peer) is not None:
-                with suppress(LocalError):
-                    await self._network.connect_server(server.address)
-
     # --- finding relays ------------------------------------------------------------------
 
     async def _keep_searching(self) -> None:
@@ -271,7 +272,16 @@ class PublicReachability:
                 self._searched.set()
             elif self._search_pause.is_over(trio.current_time()):
                 await self._search()
-            await trio.sleep(_POLL_S)
+            await self._search_due.wait(self._next_search_s())
+            await trio.sleep(_SEARCH_PAUSE_S)
+
+    def _next_search_s(self) -> float:
+        if not self._is_short_of_servers():
+            return math.inf
+        now_s = trio.current_time()
+        if self._search_pause.is_over(now_s):
+            return now_s + _CANDIDATES_AGAIN_S
+        return self._search_pause.until_s
 
     def _is_short_of_servers(self) -> bool:
         return len(self._held) < RELAYS_WANTED
@@ -322,6 +332,7 @@ class PublicReachability:
         self._update()
         with trio.move_on_after(STEP_S):
             await self._observers.observe(server.peer)
+        self._update_due.set()
 
     async def _reserve(self, server: StockServer) -> None:
         self._reachability.stock_relays.add(server.peer)

@@ -164,6 +164,13 @@ class Relay:
         """Return the relayed multiaddrs at which this node can currently be dialled."""
         return self._reservations.addresses()
 
+    def _report_changes_to(self, callback: Callable[[], None]) -> None:
+        """Report changes of `addresses`. The caller must then report lost peers in return."""
+        self._reservations._on_changed, self._reservations._recheck_s = callback, math.inf
+
+    def _recheck_relay(self, lost_peer: PeerId) -> None:
+        self._reservations._recheck_relay(lost_peer)
+
     async def request_reservation(self, address: str) -> None:
         """Request a reservation from the relay at `address`.
 

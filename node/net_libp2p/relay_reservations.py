@@ -19,7 +19,7 @@ from passby.node.network.reconnect import STABLE_CONNECTION_S
 from passby.protocol.errors import Code, LocalError, RemoteError
 
 RELAY_LOOK_S: Final = 1.0
-"""Seconds between checks that this node is still connected to its relay."""
+"""Seconds between checks of the connection to a relay, unless its end is reported."""
 _LIFETIME_MIN_S: Final = 20
 """Shortest lifetime assumed for a reservation, so that no relay can force a tight renewal loop."""
 _LIFETIME_MAX_S: Final = 30 * 60
@@ -61,6 +61,20 @@ class Reservations:
         self._on_limit = on_limit
         self._held: dict[PeerId, _Reservation] = {}
         self._renewals: dict[PeerId, trio.CancelScope] = {}
+        self._recheck_s = RELAY_LOOK_S
+        """`Libp2pNetwork` makes this infinite, because it calls `_recheck_relay`."""
+        self._changed = trio.Event()
+        self._on_changed: Callable[[], None] = lambda: None
+        """Called when the result of `addresses` may have changed."""
+
+    def _notify_change(self) -> None:
+        self._changed.set()
+        self._changed = trio.Event()
+        self._on_changed()
+
+    def _recheck_relay(self, peer: PeerId) -> None:
+        if peer in self._held:
+            self._notify_change()
 
     def addresses(self) -> list[str]:
         """Return the relayed multiaddrs at which this node can currently be dialled."""
@@ -99,7 +113,8 @@ class Reservations:
     def release(self, relay: PeerId) -> None:
         """Stop renewing the reservation on a relay, and forget it."""
         self._stop_renewing(relay)
-        self._held.pop(relay, None)
+        if self._held.pop(relay, None) is not None:
+            self._notify_change()
 
     def _stop_renewing(self, relay: PeerId) -> None:
         if (scope := self._renewals.pop(relay, None)) is not None:
@@ -144,17 +159,21 @@ class Reservations:
                 if is_due or trio.current_time() - granted_s >= STABLE_CONNECTION_S:
                     backoff_s = REDIAL_FIRST_S
                     continue
+            if peer_of(address) in self._held:
+                self._on_changed()  # the reservation may have expired meanwhile
             await trio.sleep(backoff_s)
             backoff_s = min(2 * backoff_s, REDIAL_MAX_S)
 
     async def _wait_for_renewal(self, relay: PeerId) -> bool:
         """Return True when a reservation is due for renewal, or False when it is lost."""
-        while True:
-            await trio.sleep(RELAY_LOOK_S)
-            if relay not in self._held or not self._is_connected(relay):
-                return False
-            if trio.current_time() >= self._held[relay].renew_at_s:
+        while relay in self._held and self._is_connected(relay):
+            now_s, renew_at_s = trio.current_time(), self._held[relay].renew_at_s
+            if now_s >= renew_at_s:
                 return True
+            with trio.move_on_at(min(renew_at_s, now_s + self._recheck_s)):
+                await self._changed.wait()
+        await trio.lowlevel.checkpoint()
+        return False
 
     async def _request(self, relay: PeerId, address: str) -> None:
         since_s = self._connected_since(relay)
@@ -178,6 +197,7 @@ class Reservations:
         self._held[relay] = _Reservation(
             address, since_s, now_s + lifetime_s / 2, now_s + lifetime_s
         )
+        self._notify_change()
         self._on_limit(relay, CircuitLimit.stated_in(response))
 
 

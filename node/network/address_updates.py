@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -115,6 +116,8 @@ class AddressUpdates:
         """Called with the disconnected past peers for which a newer address has arrived."""
         self.on_seen: Callable[[Address], None] = lambda _address: None
         """Called with the IP address at which a peer observes this node."""
+        self._on_exchanged: Callable[[], None] = lambda: None
+        """Called after each exchange with a peer, which changes when the next updates are due."""
         self._own_records: dict[str, PeerRecord] = {}
         self._last_sent: dict[PeerId, _SentUpdate] = {}
         self._sending_to: set[PeerId] = set()
@@ -138,18 +141,21 @@ class AddressUpdates:
             for disconnected in table.keys() - here:
                 del table[disconnected]
         now_s, missed = trio.current_time(), frozenset(self.missed())
-        return [
-            peer
-            for peer in here
-            if peer not in self._sending_to and self._is_due(peer, missed, now_s)
-        ]
+        return [peer for peer in here if now_s >= self._due_s(peer, missed)]
 
-    def _is_due(self, peer: PeerId, missed: frozenset[PeerId], now_s: float) -> bool:
-        last_update = self._last_sent.get(peer)
-        if last_update is None or now_s >= last_update.again_s:
-            return True
-        has_news = bool(missed - last_update.missed or self._unsent_records_for(peer))
-        return has_news and now_s >= last_update.at_s + NEWS_AGAIN_S
+    def _next_due_s(self) -> float:
+        """Return the trio time of the next update to a peer that has already received one."""
+        missed = frozenset(self.missed())
+        return min((self._due_s(peer, missed) for peer in self._last_sent), default=math.inf)
+
+    def _due_s(self, peer: PeerId, missed: frozenset[PeerId]) -> float:
+        if peer in self._sending_to:
+            return math.inf
+        if (last_update := self._last_sent.get(peer)) is None:
+            return -math.inf
+        if missed - last_update.missed or self._unsent_records_for(peer):
+            return min(last_update.again_s, last_update.at_s + NEWS_AGAIN_S)
+        return last_update.again_s
 
     def _unsent_records_for(self, peer: PeerId) -> list[PeerRecord]:
         """Return the unsent signed address records of peers that `peer` has lost contact with."""
@@ -174,6 +180,7 @@ class AddressUpdates:
                 await self._send_update(peer)
         finally:
             self._sending_to.discard(peer)
+            self._on_exchanged()
 
     async def _send_update(self, peer: PeerId) -> None:
         packed = encode_address_news(self._build_update(peer))
@@ -195,6 +202,7 @@ class AddressUpdates:
             if self._accept_buckets.take(stream.peer, trio.current_time()):
                 self._apply_update(stream.peer, parse_address_news(packed))
                 response = self._build_update(stream.peer)
+                self._on_exchanged()
             packed = encode_address_news(response)
             await stream.send_all(encode_uvarint(len(packed)) + packed)
 

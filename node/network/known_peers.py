@@ -156,6 +156,8 @@ class KnownPeers:
             KnownPeer(stored.peer, stored.addresses, reached_ms=stored.reached_ms)
             for stored in saved.anchors
         )
+        self._on_reported: Callable[[], None] = lambda: None
+        """Called when addresses are reported, which may provide a new peer to dial."""
 
     @property
     def count(self) -> int:
@@ -174,6 +176,7 @@ class KnownPeers:
         recently verified address. While `peer` is unverified, a third party's report does not
         displace the addresses that the peer gave itself.
         """
+        self._on_reported()
         reported = tuple(dict.fromkeys(addresses))[:KNOWN_ADDRESSES_MAX]
         entry = self._entries.get(peer)
         if entry is not None:

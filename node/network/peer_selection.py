@@ -7,6 +7,7 @@ joined, a peer dialled here is not redialled indefinitely. When it disconnects, 
 from __future__ import annotations
 
 import logging
+import math
 import random
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
@@ -15,6 +16,7 @@ from typing import Final
 
 import trio
 
+from passby.node import _wakeups
 from passby.node.clock import Clock
 from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import Network, PeerConnection, PeerId
@@ -35,7 +37,7 @@ OUTBOUND_MAX: Final = 24
 CALLERS_PROTECTED: Final = 8
 """Number of inbound peers protected from eviction by age, and again by round-trip time."""
 SEEK_EVERY_S: Final = 10
-"""Average seconds between discovery rounds, each of which dials at most one peer.
+"""Average pause in seconds after a discovery round, each of which dials at most one peer.
 
 False addresses can therefore make this node dial a third party only about six times a minute.
 """
@@ -145,8 +147,8 @@ def anchors_among(
 
 
 log = logging.getLogger("passby.net")
-_SAVE_EVERY_ROUNDS: Final = 6
-"""Number of discovery rounds between saves of the known peers."""
+_SAVE_EVERY_S: Final = 60
+"""Seconds between saves of the known peers while discovery is busy."""
 
 
 class PeerFinder:
@@ -177,13 +179,14 @@ class PeerFinder:
         self._clock = clock
         self._rng = dice or random.Random()  # noqa: S311 - peer selection, not a secret
         self._last_exchange_s: dict[PeerId, float] = {}
-        self._wakeup = trio.Event()
-        self._peer_arrived = trio.Event()
-        network.gate.on_opened(self._wake)
+        self._wakeup = _wakeups.Wakeup()
+        self._unblocked = _wakeups.Wakeup()
+        self._peer_arrived = _wakeups.Wakeup()
+        known._on_reported = self._wakeup.set  # noqa: SLF001 - not a public interface
+        _wakeups.network_changes(network).on_peers(self._wakeup.set)
+        network.gate.on_opened(self._wakeup.set)
+        network.gate.on_opened(self._unblocked.set)
         network.gate.anchor(anchor.peer for anchor in known.anchors)
-
-    def _wake(self) -> None:
-        self._wakeup.set()
 
     def _neighbours(self) -> dict[PeerId, PeerConnection]:
         """Return the connected peers, except for hosted guests, who lead to no other peers."""
@@ -201,7 +204,6 @@ class PeerFinder:
         """
         while True:
             await self._peer_arrived.wait()
-            self._peer_arrived = trio.Event()
             for _peer in self._neighbours().keys() - self._last_exchange_s.keys():
                 await self._exchange_with_one_peer(self._neighbours())
 
@@ -211,15 +213,16 @@ class PeerFinder:
             async with trio.open_nursery() as nursery:
                 for anchor in self._known.anchors:
                     nursery.start_soon(self._dial, anchor)
-            rounds = 0
+            saved_s = trio.current_time()
             while True:
                 await self.look()
-                rounds += 1
-                if rounds % _SAVE_EVERY_ROUNDS == 0:
+                now_s, next_s = trio.current_time(), self._next_round_s()
+                if max(now_s, next_s) >= saved_s + _SAVE_EVERY_S:
                     self._known.save()
-                with trio.move_on_after(SEEK_EVERY_S * (0.5 + self._rng.random())):
-                    await self._wakeup.wait()
-                self._wakeup = trio.Event()
+                    saved_s = now_s
+                await self._unblocked.wait(now_s + SEEK_EVERY_S * (0.5 + self._rng.random()))
+                if next_s > trio.current_time():
+                    await self._wakeup.wait(next_s)
         finally:
             self._record_outbound_peers(self._neighbours())
             self._known.save()
@@ -236,19 +239,31 @@ class PeerFinder:
         await self._reach.look()
         connected = self._neighbours()
         if wants_more(connected):
-            places = {
-                place_of(peer, connection.addresses) for peer, connection in connected.items()
-            }
-            known = self._known.candidates({*connected, self._network.peer_id}, trio.current_time())
-            # Skip banned and blocked peers. Failed dials would remove them from the address book.
-            candidates = [candidate for candidate in known if self._is_allowed(candidate)]
-            if len(connected) >= NEIGHBOURS_WANTED:
-                candidates = [
-                    candidate for candidate in candidates if candidate.place not in places
-                ]
-            chosen = next_to_dial(candidates, places, self._rng.random())
+            candidates = self._candidates(connected, trio.current_time())
+            chosen = next_to_dial(candidates, _places_of(connected), self._rng.random())
             if chosen is not None:
                 await self._dial(chosen)
+
+    def _candidates(
+        self, connected: Mapping[PeerId, PeerConnection], at_s: float
+    ) -> list[KnownPeer]:
+        """Return the useful peers whose backoff has ended by the trio time `at_s`."""
+        known = self._known.candidates({*connected, self._network.peer_id}, at_s)
+        excluded = _places_of(connected) if len(connected) >= NEIGHBOURS_WANTED else ()
+        # Skip banned and blocked peers. Failed dials would remove them from the address book.
+        return [peer for peer in known if peer.place not in excluded and self._is_allowed(peer)]
+
+    def _next_round_s(self) -> float:
+        """Return the trio time at which a round has work to do, unless something changes."""
+        connected, now_s = self._neighbours(), trio.current_time()
+        candidates = self._candidates(connected, math.inf) if wants_more(connected) else ()
+        anchors_s = (link.since_s + ANCHOR_AFTER_S for link in connected.values() if link.outbound)
+        deadlines_s = [
+            *(self._last_exchange_s.get(peer, -math.inf) + EXCHANGE_EVERY_S for peer in connected),
+            *(candidate.not_before_s for candidate in candidates),
+            *(anchor_s for anchor_s in anchors_s if anchor_s > now_s),
+        ]
+        return min((now_s + EXCHANGE_EVERY_S, *deadlines_s))  # by then, a ban may have ended
 
     def _is_allowed(self, candidate: KnownPeer) -> bool:
         gate = self._network.gate
@@ -318,6 +333,10 @@ class PeerFinder:
             [*new_anchors, *(anchor for anchor in old_anchors if anchor.peer not in anchor_ids)]
         )
         self._network.gate.anchor(anchor.peer for anchor in self._known.anchors)
+
+
+def _places_of(connected: Mapping[PeerId, PeerConnection]) -> set[str]:
+    return {place_of(peer, connection.addresses) for peer, connection in connected.items()}
 
 
 def wants_more(here: Mapping[PeerId, PeerConnection]) -> bool:

@@ -11,12 +11,14 @@ a time, and only a few per hour for each client.
 from __future__ import annotations
 
 import logging
+import math
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
 import trio
 
+from passby.node import _wakeups
 from passby.node.network import _peer_ips
 from passby.node.network.interface import Network, PeerConnection, PeerId, Stream, ip_of
 from passby.node.network.limits import ASK_WITHIN_S, REACH_BURST
@@ -64,7 +66,9 @@ RELAYS_WANTED: Final = 2
 Two allow for one to be down, and more would only make invites longer.
 """
 RELAY_SEEK_S: Final = 2
-"""Seconds between checks of whether this node needs another relay."""
+"""Deprecated and unused."""
+_SETTLE_S: Final = 1
+"""Seconds to wait after a change, in which hole punching may reclassify a new connection."""
 RELAY_AGAIN_FIRST_S: Final = 4
 """Initial delay in seconds before asking a peer for a relay reservation again.
 
@@ -187,6 +191,17 @@ class Reachability:
         else:
             self._next_test_s, self._retry_delay_s = now_s + REACH_EVERY_S, REACH_AGAIN_FIRST_S
 
+    def _next_look_s(self) -> float:
+        """Return the trio time at which `look` has work to do, unless the peers change."""
+        if not self._public_peers():
+            return math.inf
+        return -math.inf if self.found is None else self._next_test_s
+
+    def _set_found(self, result: ReachResult | None) -> None:
+        previous, self.found = self.found, result
+        if result != previous:
+            _wakeups.network_changes(self._network).addresses_changed()
+
     def _public_peers(self) -> list[PeerId]:
         ips = _peer_ips.of_all(self._network.peers())
         return [peer for peer, ip in ips.items() if not self._is_private(ip)]
@@ -247,8 +262,9 @@ class Reachability:
             await self.retest_publicly()
             result = self._public_result or result
         if result.reached is not None or not public_peers or self.found is None:
-            self.found = result  # otherwise all peers were busy, so keep the previous result
-        return self.found
+            self._set_found(result)
+            return result
+        return self.found  # all peers were busy, so keep the previous result
 
     def port(self, version: int) -> int:
         """Return the port that strangers must dial for IP version 4 or 6, or 0 if there is none."""
@@ -258,12 +274,13 @@ class Reachability:
     def set_public_result(self, result: ReachResult | None) -> None:
         """Record the result of an AutoNAT test by stock libp2p servers, or withdraw it (None)."""
         if result is not None or self.found is self._public_result:
-            self.found = result
+            self._set_found(result)
         self._public_result = result
 
     def forget(self) -> None:
         """Discard the last result so that a new test runs soon, as after a port mapping change."""
-        self.found = self._public_result = None
+        self._public_result = None
+        self._set_found(None)
         self.on_forgotten()
 
     def preferring_own_relays(self, addresses: Sequence[str]) -> list[str]:
@@ -344,6 +361,10 @@ class RelayFinder:
         self._is_private = is_home
         self._retry_schedule: dict[PeerId, tuple[float, float]] = {}
         """Retry schedule of each peer already asked: (time of the next request, next delay)."""
+        self._wakeup = _wakeups.Wakeup()
+        changes = _wakeups.network_changes(network)
+        changes.on_peers(self._wakeup.set)
+        changes.on_addresses(self._wakeup.set)
 
     async def run(self) -> None:
         """Test reachability and request relay reservations as needed, until cancelled."""
@@ -352,15 +373,27 @@ class RelayFinder:
             await self.look()
             if self._reach.found is not None and self._reach.found.reached is not None:
                 self._reach.is_known.set()
-            await trio.sleep(RELAY_SEEK_S)
+            next_test_s = self._reach._next_look_s()  # noqa: SLF001 - not a public interface
+            if await self._wakeup.wait(min(next_test_s, self._next_request_s())):
+                await trio.sleep(_SETTLE_S)
+
+    def _needs_relays(self) -> bool:
+        result = self._reach.found
+        # A node that does not listen cannot be tested. It seeks relays only to replace stock ones.
+        return result is not None and (
+            result.reached is False or (not result.port and bool(self._reach.stock_relays))
+        )
+
+    def _next_request_s(self) -> float:
+        if not self._needs_relays() or len(self._current_relays()) >= RELAYS_WANTED:
+            return math.inf
+        schedule = self._retry_schedule
+        retries_s = (schedule[peer][0] for peer, _ in self._candidates() if peer in schedule)
+        return min(retries_s, default=math.inf)
 
     async def look(self) -> None:
         """Request reservations from peers if this node is unreachable and has too few relays."""
-        result = self._reach.found
-        # A node that does not listen cannot be tested. It seeks relays only to replace stock ones.
-        if result is None or not (
-            result.reached is False or (not result.port and self._reach.stock_relays)
-        ):
+        if not self._needs_relays():
             return
         connected = self._network.connected_since()
         for disconnected in self._retry_schedule.keys() - connected.keys():

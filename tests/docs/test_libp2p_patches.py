@@ -93,7 +93,13 @@ def test_the_manual_lists_every_private_libp2p_attribute_that_passby_uses() -> N
         used |= set(re.findall(private, inspect.getsource(cls))) & set(inherited)
     for tree in _SOURCES.values():
         own = {f".{node.name}" for node in ast.walk(tree) if isinstance(node, ast.FunctionDef)}
-        used |= set(re.findall(rf"(?<!\bself){private}", ast.unparse(tree))) - own
+        used |= set(re.findall(rf"(?<!\bself)(?<!passby\.node){private}", ast.unparse(tree))) - own
+    library = Path(inspect.getfile(import_module("libp2p"))).parent
+    text = "".join(path.read_text("utf-8") for path in library.rglob("*.py"))
+    ours = set(
+        re.findall(r"(?:\bself\.|\bdef )(_\w+)", "".join(map(ast.unparse, _SOURCES.values())))
+    )
+    used -= {f".{name}" for name in ours} - set(re.findall(private, text))
     assert {name[1:] for name in used} <= {name.rpartition(".")[2] for name in _LISTED}
 
 

@@ -10,6 +10,7 @@ import pytest
 import trio
 import trio.testing
 
+from passby.node._wakeups import network_changes
 from passby.node.clock import virtual_clock
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.memory_stream import NetworkFaults
@@ -115,8 +116,8 @@ pytestmark = pytest.mark.usefixtures("slow_polling")
 
 @pytest.fixture
 def slow_polling(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Poll less often, because simulating weeks of ten-second polls would take minutes."""
-    monkeypatch.setattr("passby.node.network.reconnect.RECONNECT_EVERY_S", 3600)
+    """Check the clock and redial less often, or simulating weeks would take minutes."""
+    monkeypatch.setattr("passby.node._wakeups.clock_jumps.CHECK_EVERY_S", 3600)
     monkeypatch.setattr("passby.node.network.reconnect.REDIAL_OFTEN", 20)
 
 
@@ -141,7 +142,6 @@ async def test_a_node_that_restarts_at_a_new_address_reconnects_to_peers_that_ha
 async def test_a_past_peer_that_drops_each_connection_is_dialled_less_and_less_often(
     autojump_clock: trio.testing.MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("passby.node.network.reconnect.RECONNECT_EVERY_S", 10)
     async with trio.open_nursery() as nursery:
         street = SharedNetwork(nursery)
         ann, ben = Person(street, "ann"), Person(street, "ben")
@@ -241,16 +241,17 @@ async def test_waking_from_sleep_resets_the_reconnection_backoff(
         street.world.partition([[ann.peer]])
         await trio.sleep(2 * DAY_S)
         (missed,) = ann.reconnector.missed()
-        assert missed.not_before_s - trio.current_time() > 3600
+        assert missed.tries > 10
         # A change of relay does not count as a change of network.
         tries, at = missed.tries, ann.network.addresses()
         relayed = f"/ip4/192.0.2.9/tcp/4411/p2p/{ben.peer}/p2p-circuit/p2p/{ann.peer}"
         monkeypatch.setattr(ann.network, "addresses", lambda: [*at, relayed])
+        network_changes(ann.network).addresses_changed()
         await trio.sleep(3600 + 60)
         assert missed.tries >= tries
         ann.ahead_s += 7 * DAY_S
         await trio.sleep(3600 + 60)
-        assert missed.not_before_s - trio.current_time() < 3600 / 2
+        assert 0 < missed.tries < 10
         nursery.cancel_scope.cancel()
 
 

@@ -16,10 +16,11 @@ from passby.geo.cells import cell_at, cell_text
 from passby.ledger.entry_drafts import Draft, ReserveStock, Resolve
 from passby.ledger.open_lots import said_in
 from passby.ledger.store_sqlite import MemoryStore
+from passby.node._wakeups.clock_jumps import CHECK_EVERY_S
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.rollback_guard import RestoredError
 from passby.node.lab.simulate.memory_network import MemoryWorld
-from passby.node.market.edit_own_listings import PAUSE_CHECK_S, OwnOffers
+from passby.node.market.edit_own_listings import OwnOffers
 from passby.node.market.listing_edit_entries import OwnOfferNotes, listing_of
 from passby.node.market.recurring_offers import Repeat
 from passby.node.participant import Participant
@@ -231,13 +232,13 @@ async def test_a_pause_ends_even_if_the_machine_was_suspended(
     await ann.node.market._load()
     async with trio.open_nursery() as nursery:
         nursery.start_soon(ann.offers.run)
-        await trio.sleep(PAUSE_CHECK_S)
+        await trio.sleep(CHECK_EVERY_S)
         await ann.offers.pause(jam, NOW_MS + DAY_MS)
-        await trio.sleep(PAUSE_CHECK_S)
+        await trio.sleep(CHECK_EVERY_S)
         # trio's clock stops while the machine is suspended, but the wall clock does not.
         ann.now_ms += DAY_MS
         ann.node.chains.clock_guard.accept()
-        await trio.sleep(2 * PAUSE_CHECK_S)
+        await trio.sleep(2 * CHECK_EVERY_S)
         nursery.cancel_scope.cancel()
     assert ann.shown() == {"Jam": (6, 300)}
 

@@ -5,10 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+import trio
 from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
 
 from passby.geo.book_lots import BookLot, Side
+from passby.node.clock import machine_clock, virtual_clock
 from passby.node.market import market as market_module
 
 
@@ -37,3 +39,20 @@ async def test_matching_all_own_listings_skips_offers_that_no_request_could_matc
         assert pairs == [(match.offer.id, match.request.id) for match in expected]
         assert set(pairs) == {(fluid, request), (offer, own_request)}
         assert searched == [own_request, fluid]
+
+
+async def test_a_listing_that_expires_before_an_older_one_leaves_on_time(
+    autojump_clock,
+) -> None:
+    async with street(MemoryNetworkFactory()) as lane:
+        lane.clock = virtual_clock(machine_clock())
+        (ann,) = await lane.start_connected("ann")
+        market, clock = ann.participant.market, ann.participant.clock
+        lasting = await ann.list(until_ms=clock() + 9 * 3_600_000)
+        await trio.sleep(600)
+        brief = await ann.list(until_ms=clock() + 3_600_000)
+        await trio.sleep(3599)
+        assert brief in market.offers
+        await trio.sleep(2)
+        assert brief not in market.offers
+        assert lasting in market.offers

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import socket
 from typing import Any
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock, Mock, patch
 
 import pytest
 import trio
@@ -18,7 +18,7 @@ from libp2p.crypto.ed25519 import create_new_key_pair
 from libp2p.host.basic_host import BasicHost
 from libp2p.network.swarm import Swarm
 from libp2p.pubsub import pubsub as stock_pubsub
-from libp2p.pubsub.gossipsub import GossipSub
+from libp2p.pubsub.gossipsub import PROTOCOL_ID_V12
 from libp2p.pubsub.pb import rpc_pb2
 from libp2p.stream_muxer.yamux.yamux import YamuxStream
 from libp2p.transport.tcp import tcp
@@ -146,11 +146,71 @@ def test_a_dropped_message_is_logged(caplog: pytest.LogCaptureFixture) -> None:
 
 @pytest.mark.usefixtures("autojump_clock")
 @pytest.mark.slow
-async def test_heartbeats_continue_after_a_failure(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(GossipSub, "heartbeat", stock := AsyncMock(side_effect=KeyError))
-    with trio.move_on_after(10):
-        await _gossip()[1].heartbeat()
-    assert stock.await_count > 1
+async def _beats_in_a_minute(router: Any) -> int:
+    with patch.object(router, "mesh_heartbeat", wraps=router.mesh_heartbeat) as beat:
+        await trio.sleep(60)
+    return beat.call_count
+
+
+async def test_heartbeats_continue_after_a_failure(nursery, autojump_clock) -> None:
+    router = _gossip()[1]
+    router.fanout_heartbeat = Mock(side_effect=KeyError)
+    nursery.start_soon(router.heartbeat)
+    await router.join("topic")
+    assert await _beats_in_a_minute(router) > 1
+
+
+async def test_heartbeats_stop_once_a_message_has_left_the_cache(nursery, autojump_clock) -> None:
+    pubsub, router = _gossip()
+    nursery.start_soon(router.heartbeat)
+    assert await _beats_in_a_minute(router) == 0
+    await router.publish(pubsub.my_id, rpc_pb2.Message(topicIDs=["topic"], seqno=b"1"))
+    assert router.mcache.msgs
+    assert 0 < await _beats_in_a_minute(router) < 10
+    assert not router.mcache.msgs
+    assert await _beats_in_a_minute(router) == 0
+
+
+async def test_messages_cause_no_heartbeat_in_a_guest(nursery, autojump_clock) -> None:
+    pubsub, router = _gossip()
+    router._is_guest = lambda: True
+    nursery.start_soon(router.heartbeat)
+    await router.publish(pubsub.my_id, rpc_pb2.Message(topicIDs=["topic"], seqno=b"1"))
+    assert not router.mcache.msgs
+    assert await _beats_in_a_minute(router) == 0
+
+
+async def test_a_peer_is_grafted_again_when_its_backoff_ends(
+    nursery, autojump_clock, monkeypatch
+) -> None:
+    monkeypatch.setattr("time.time", lambda: 1e9 + autojump_clock.current_time())
+    (pubsub, router), peer = _gossip(), _host().get_id()
+    nursery.start_soon(router.heartbeat)
+    await router.join("topic")
+    router.add_peer(peer, PROTOCOL_ID_V12)
+    pubsub.peer_topics["topic"] = {peer}
+    await trio.sleep(30)
+    assert router.mesh["topic"] == {peer}
+    prune = rpc_pb2.ControlPrune(topicID="topic", backoff=100)
+    await router.handle_rpc(rpc_pb2.RPC(control=rpc_pb2.ControlMessage(prune=[prune])), peer)
+    await trio.sleep(98)
+    assert not router.mesh["topic"]
+    await trio.sleep(3)
+    assert router.mesh["topic"] == {peer}
+
+
+async def test_a_closed_stream_with_unread_data_is_reclaimed(nursery, autojump_clock) -> None:
+    muxer = _muxer()
+    nursery.start_soon(muxer._stale_stream_sweeper)
+    await trio.sleep(1)
+    stream = muxer.streams[1] = YamuxStream(1, muxer, is_initiator=True)
+    muxer.stream_buffers[1] = bytearray(b"unread")
+    stream.closed, stream._closed_at = True, trio.current_time()
+    muxer._sweep_due.set()
+    await trio.sleep(50)
+    assert muxer.streams
+    await trio.sleep(50)
+    assert not muxer.streams
 
 
 def test_opportunistic_grafting_is_off() -> None:

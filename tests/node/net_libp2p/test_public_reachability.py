@@ -7,10 +7,12 @@ from types import SimpleNamespace
 
 import trio
 
+from passby.node.callbacks import Callbacks
 from passby.node.net_libp2p.autonat import AUTONAT
 from passby.node.net_libp2p.identify import PeerInfo
 from passby.node.net_libp2p.public_reachability import PublicReachability
 from passby.node.net_libp2p.relay import HOP
+from passby.node.network.connection_gate import Gate
 from passby.node.network.observations import ExternalAddress
 from passby.node.network.reachability import Reachability
 
@@ -26,8 +28,10 @@ class BusyServers:
 
     peer_id = "own"
 
-    def __init__(self) -> None:
+    def __init__(self, nursery: trio.Nursery) -> None:
+        self._nursery = nursery
         self._since_s: dict[str, float] = {}
+        self.gate, self._links, self._on_link_changed = Gate(), SimpleNamespace(), Callbacks()
         observers = SimpleNamespace(
             external=lambda version: ExternalAddress(
                 ip_address("90.1.0.2") if version == 4 else None
@@ -50,13 +54,19 @@ class BusyServers:
         return [f"{OWN}/p2p/own"]
 
     def link_since(self, peer: str) -> float | None:
-        since_s = self._since_s.get(peer)
-        return None if since_s is None or trio.current_time() > since_s + 60 else since_s
+        return self._since_s.get(peer)
 
     async def connect_server(self, address: str) -> None:
         await trio.lowlevel.checkpoint()
         if self.link_since(peer := address.rpartition("/")[2]) is None:
             self._since_s[peer] = trio.current_time()
+            self._nursery.start_soon(self._drop_later, peer)
+
+    async def _drop_later(self, peer: str) -> None:
+        await trio.sleep(60)
+        del self._since_s[peer]
+        for callback in self._on_link_changed:
+            callback()
 
     async def identify(self, _peer: str) -> PeerInfo:
         return PeerInfo(protocols=frozenset({AUTONAT, HOP}), observed_address=OWN)
@@ -73,11 +83,11 @@ async def test_servers_that_drop_idle_connections_cause_few_autonat_requests(
         return True
 
     monkeypatch.setattr("passby.node.net_libp2p.autonat_tester.request_dial_back", dial_back)
-    network = BusyServers()
-    source = PublicReachability(network, Reachability(network), lambda: SERVERS)
     async with trio.open_nursery() as nursery:
+        network = BusyServers(nursery)
+        source = PublicReachability(network, Reachability(network), lambda: SERVERS)
         nursery.start_soon(source.run)
         await trio.sleep(1800)
         assert source.addresses() == [f"{OWN}/p2p/own"]
         nursery.cancel_scope.cancel()
-    assert len(requests) <= 5 * 4
+    assert 4 < len(requests) <= 5 * 4
