@@ -14,6 +14,8 @@ give it new work, or an earlier deadline, sets that `Wakeup`:
 | `network` | Reports changes of the peers and of this node's addresses |
 | `interfaces` | Notices changes of this machine's IP addresses |
 | `directories` | Notices changes of files |
+| `pipes` | Notifies many processes of a changed file, without the per-user limit of inotify |
+| `subscriptions` | Subscribes a task to events for a limited time |
 """
 
 from passby.node import _wakeups
