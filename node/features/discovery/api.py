@@ -8,10 +8,12 @@ passby's own DHT (`dht.py`), and makes first contact through the IPFS DHT (`publ
 
 from __future__ import annotations
 
-from contextlib import suppress
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from passby.node.callbacks import Callbacks
 from passby.node.feature import NodeFeature, route
 from passby.node.home.data_directory import Home
 from passby.node.network.discovery_progress import DiscoveryProgress, discovery_off
@@ -19,7 +21,7 @@ from passby.protocol.errors import ConfigError, UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator, Sequence
+    from collections.abc import Awaitable, Iterator, Sequence
 
     import trio
 
@@ -29,7 +31,9 @@ if TYPE_CHECKING:
     from passby.node.participant import Participant
 
 _CONSENT_CHECK_S: Final = 5
-"""Seconds between reads of config.toml while public discovery runs."""
+"""Minimum seconds between reads of config.toml while public discovery runs."""
+_EDIT_S: Final = 1
+"""Seconds that an editor gets to finish writing the file."""
 
 
 class DiscoveryFeature(NodeFeature):
@@ -42,6 +46,8 @@ class DiscoveryFeature(NodeFeature):
         """Ends the run of public discovery, or the wait for it. None if the node is stopped."""
         self._bootstrap: tuple[str, ...] | None = None
         """The `discovery_servers` of the current run, or None while public discovery is off."""
+        self._on_progress = Callbacks[Callable[[], None]]()
+        """Called when the result of `snapshot` may have changed."""
         node.on_settings.append(self._apply_settings)
         node.tasks["public discovery"] = self._run_public_discovery
 
@@ -83,12 +89,17 @@ class DiscoveryFeature(NodeFeature):
         if self._scope is not None and self._wanted_bootstrap() != self._bootstrap:
             self._scope.cancel()
 
+    def _report_progress(self) -> None:
+        for callback in self._on_progress:
+            callback()
+
     async def _run_public_discovery(self) -> None:
         """Run public discovery while its setting is on, and restart it if its servers change."""
         import trio
 
         while True:
             self._bootstrap = self._wanted_bootstrap()
+            self._report_progress()
             with trio.CancelScope() as self._scope:
                 if self._bootstrap is None:
                     await trio.sleep_forever()
@@ -96,6 +107,7 @@ class DiscoveryFeature(NodeFeature):
 
                 path = self._service.home / "discovery-servers.json"
                 self._public = PublicDiscovery.of(self._service.participant, path, self._bootstrap)
+                self._public._on_progress = self._report_progress  # noqa: SLF001 - same package
                 try:
                     async with trio.open_nursery() as nursery:
                         nursery.start_soon(self._watch_consent)
@@ -110,19 +122,33 @@ class DiscoveryFeature(NodeFeature):
         """
         import trio
 
+        from passby.node._wakeups.directories import watching
+
+        home = Home(self._service.home)
         while True:
-            with suppress(ConfigError):  # for example, the file is being edited
-                if not Home(self._service.home).chosen().public_discovery:
-                    self._service.heed_settings()
-            await trio.sleep(_CONSENT_CHECK_S)
+            next_s = trio.current_time() + _CONSENT_CHECK_S
+            with ExitStack() as stack:
+                changed = None
+                with suppress(OSError):  # without notifications, the file is polled
+                    changed = stack.enter_context(
+                        watching({home.path, home.config_path.resolve().parent})
+                    )
+                with suppress(ConfigError):  # for example, the file is being edited
+                    if not home.chosen().public_discovery:
+                        self._service.heed_settings()
+                if changed is not None:
+                    await changed()
+            await trio.sleep_until(max(next_s, trio.current_time() + _EDIT_S))
 
     @staticmethod
     def take_part(node: Participant) -> None:
+        from passby.node import _wakeups
         from passby.node.features.discovery.port_mapping import RouterPorts
 
         ports = RouterPorts(node.network.addresses, node.identity.code_key, node.clock)
         ports.on_opened = node.reachability.forget
         ports.connected_since = node.network.connected_since
+        ports._follow(_wakeups.network_changes(node.network))  # noqa: SLF001 - same package
         node.router_ports = ports
 
     @staticmethod

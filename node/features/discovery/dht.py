@@ -27,6 +27,8 @@ from typing import Final, TypeVar
 
 import trio
 
+from passby.node import _wakeups
+from passby.node._wakeups import subscriptions as _subscriptions
 from passby.node.clock import Clock
 from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import Network, PeerId, Stream, ip_of
@@ -87,7 +89,7 @@ TABLE_EVERY_S: Final = 2 * 3600
 TABLE_MISSED_MAX: Final = 4
 """Maximum number of lost peers to look up in one DHT refresh. Each takes several requests."""
 TABLE_AGAIN_S: Final = 30
-"""Seconds to wait before trying a DHT refresh again while the node has no peers."""
+"""Maximum seconds from the first connection of a node without peers to its DHT refresh."""
 TABLE_RECORD_S: Final = 5 * 3600
 """Lifetime of a provider record in seconds, which covers two renewal intervals."""
 TABLE_CONTACTS_MAX: Final = 512
@@ -282,11 +284,16 @@ class Dht:
 
     async def run(self) -> None:
         """Periodically look up nodes in our H3 cell and advertise this node, until cancelled."""
-        while True:
-            alone = not self._network.peers()
-            if not alone:
+        wakeup, on_peers = _wakeups.Wakeup(), _wakeups.network_changes(self._network).on_peers
+        with _subscriptions.subscribed(wakeup.set, [on_peers]):
+            while True:
+                alone_since_s = trio.current_time()
+                while not self._network.peers():
+                    await wakeup.wait()
+                    # Peers that connect at about the same time take part in the first lookup.
+                    await trio.sleep((alone_since_s - trio.current_time()) % TABLE_AGAIN_S)
                 await self.refresh()
-            await trio.sleep(TABLE_AGAIN_S if alone else TABLE_EVERY_S)
+                await trio.sleep(TABLE_EVERY_S)
 
     async def refresh(self) -> int:
         """Look up the nodes in our H3 cell, advertise this node and search for lost peers, once.

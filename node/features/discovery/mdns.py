@@ -28,6 +28,8 @@ from zeroconf import (
     Zeroconf,
 )
 
+from passby.node import _wakeups
+from passby.node._wakeups import interfaces as _interfaces
 from passby.node.network import limits
 from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import Network, PeerId
@@ -36,7 +38,7 @@ from passby.node.network.subnets import is_private_address, read_ip
 from passby.protocol.errors import LocalError
 
 MDNS_LOOK_S: Final = 10
-"""Seconds between checks of whether this machine has joined or left a network."""
+"""Deprecated and unused."""
 
 MDNS_FOUND_MAX: Final = 64
 """Maximum number of peers found by mDNS that are queued, and that are dialled concurrently."""
@@ -91,6 +93,7 @@ class MdnsDiscovery:
         self._addresses = addresses if callable(addresses) else lambda: addresses
         self._topic = topic
         self._zeroconfs: list[Zeroconf] = []
+        self._wakeup = _wakeups.Wakeup()
         self._found_sender, self.found = trio.open_memory_channel[FoundNode](MDNS_FOUND_MAX)
         """Channel of discovered nodes, each sent again when it changes. Drops new ones if full."""
 
@@ -104,6 +107,7 @@ class MdnsDiscovery:
         token = trio.lowlevel.current_trio_token()
         try:
             async with trio.open_nursery() as nursery:
+                nursery.start_soon(_interfaces.watch_interfaces, self._wakeup.set)
                 addresses = self._current_addresses()
                 await self._start_zeroconf(token)
                 nursery.start_soon(self._watch_networks, token, addresses)
@@ -149,12 +153,12 @@ class MdnsDiscovery:
         6762, section 8, also requires announcing again after a network change.
         """
         while True:
-            await trio.sleep(MDNS_LOOK_S)
             current = self._current_addresses()
             if current != previous:
                 previous = current
                 await self._stop_zeroconf()
                 await self._start_zeroconf(token)
+            await self._wakeup.wait()
 
     def _current_addresses(self) -> set[str]:
         """Return this machine's IP addresses and the node's direct multiaddrs."""

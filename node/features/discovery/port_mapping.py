@@ -15,6 +15,7 @@ from typing import Final, TypeVar
 
 import trio
 
+from passby.node import _wakeups
 from passby.node.clock import Clock
 from passby.node.features.discovery import upnp
 from passby.node.features.discovery.pcp_messages import (
@@ -49,7 +50,7 @@ LEASE_MIN_S: Final = 120
 ASK_AGAIN_S: Final = 600
 """Seconds before retrying a failed port mapping, in case the router's settings have changed."""
 LOOK_EVERY_S: Final = 15
-"""Seconds between checks for a change of network. Each check reads two small files."""
+"""Minimum seconds between checks for a change of network. Each check reads two small files."""
 _RESTART_PAUSE_MS: Final = 60_000
 """Minimum time between requests that are caused by lost connections."""
 ROUTER_ANSWERS_S: Final = 8
@@ -89,6 +90,14 @@ class RouterPorts(OpenedPorts):
         """Returns the time at which each connected peer connected."""
         self._connections: set[tuple[str, float]] = set()
         self._has_mapped = False
+        self._changes: _wakeups.NetworkChanges | None = None
+        self._wakeup = _wakeups.Wakeup()
+
+    def _follow(self, changes: _wakeups.NetworkChanges) -> None:
+        """Exchange changes with a node's network. Without one, `keep` has to poll for them."""
+        self._changes = changes
+        changes.on_addresses(self._wakeup.set)
+        changes.on_peers(self._wakeup.set)
 
     async def answered(self) -> None:
         """Wait up to ROUTER_ANSWERS_S for the result of the first port mapping request.
@@ -116,7 +125,7 @@ class RouterPorts(OpenedPorts):
                 wait_ms = await self._request_all(wanted) * 1000
                 # If the clock was set back, renew at once instead of waiting for it to catch up.
                 while True:
-                    await trio.sleep(LOOK_EVERY_S)
+                    await self._wait_for_change(requested_ms + wait_ms)
                     if self._may_have_restarted():
                         wait_ms = min(wait_ms, _RESTART_PAUSE_MS)
                     is_due = not 0 <= self._clock() - requested_ms < wait_ms
@@ -127,6 +136,12 @@ class RouterPorts(OpenedPorts):
                 async with trio.open_nursery() as nursery:
                     for opened in self._opened.values():
                         nursery.start_soon(close_port, opened, self._nonce)
+
+    async def _wait_for_change(self, due_ms: float) -> None:
+        earliest_s = trio.current_time() + LOOK_EVERY_S
+        if self._changes is not None:
+            await self._wakeup.wait_until(self._clock, due_ms)
+        await trio.sleep_until(earliest_s)
 
     def _may_have_restarted(self) -> bool:
         """Return whether all connections have ended, or come back, since the previous call.
@@ -159,11 +174,13 @@ class RouterPorts(OpenedPorts):
                 wait_s = min(wait_s, ASK_AGAIN_S)
             if mapping.own.version == 4:
                 state = _port_state(result)
-        self.state = state
+        old_state, self.state = self.state, state
         self._first_result.set()
         if self.outside() != old_external:
             log.info("the router forwards inbound connections from %s", self.outside() or "no port")
             self.on_opened()
+        if self._changes is not None and (state, self.outside()) != (old_state, old_external):
+            self._changes.addresses_changed()
         return wait_s
 
     async def _request_mapping(self, wanted: WantedPort) -> OpenedPort | NotOpened:

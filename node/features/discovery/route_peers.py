@@ -11,12 +11,14 @@ The node of a hosted guest dials nobody, so its host searches for the guest's ce
 from __future__ import annotations
 
 import logging
+import math
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Final
 
 import trio
 
 from passby.geo.cells import topics_around
+from passby.node import _wakeups
 from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import PeerId
 from passby.node.network.subnets import ip_in
@@ -24,8 +26,6 @@ from passby.node.network.token_bucket import Bucket, Buckets
 from passby.node.participant import Participant
 from passby.protocol.errors import LocalError, RemoteError
 
-_ROUND_S: Final = 10
-"""Seconds between search rounds while nothing changes."""
 _ASK_AGAIN_S: Final = 1800
 """Seconds before the same peer, or the DHT, is asked about the same area again."""
 _ASKS_BURST: Final = 3
@@ -85,23 +85,37 @@ class RoutePeerFinder:
         """When each peer was last asked about an area that includes each cell."""
         self._ask_limits = Buckets[PeerId](_ASKS_PER_S, _ASKS_BURST, _PEERS_METERED_MAX)
         self._dial_limit = Bucket(_DIALS_PER_S, _DIALS_BURST, trio.current_time())
-        self._changed = trio.Event()
-        node.followed_chains.on_scope(self._wake)
-        node.replication.on_introduced(self._wake)
-        node.network.gate.capacity.on_changed(self._wake)
-
-    def _wake(self, *_: object) -> None:
-        self._changed.set()
+        self._wakeup = _wakeups.Wakeup()
+        for event in (
+            node.followed_chains._on_routes,  # noqa: SLF001 - not part of the public interface
+            node.replication.on_introduced,
+            node.network.gate.capacity.on_changed,
+            _wakeups.network_changes(node.network).on_peers,
+            node.replication._on_peer_scope,  # noqa: SLF001 - not part of the public interface
+        ):
+            event(self._wakeup.set)
 
     async def run(self) -> None:
-        """Search whenever the routes or the peers change, and at intervals, until cancelled."""
+        """Search whenever the routes or peers change or a request is due, until cancelled."""
         while True:
             self._follow_guests()
-            self._changed = trio.Event()
             while await self.search():
                 pass
-            with trio.move_on_after(_ROUND_S):
-                await self._changed.wait()
+            await self._wakeup.wait(self._next_search_s())
+
+    def _next_search_s(self) -> float:
+        """Return when a peer or the DHT may next be asked about an uncovered cell."""
+        uncovered = self.uncovered()
+        peers = self._node.network.connected_since().keys() - _guests(self._node)
+        if not uncovered or not peers or len(self._found) >= _ROUTE_PEERS_MAX:
+            return math.inf
+
+        def due_s(peer: PeerId) -> float:
+            asked_s = min(self._asked_s.get((peer, cell), -math.inf) for cell in uncovered)
+            ready_s = self._ask_limits._ready_s(peer)  # noqa: SLF001 - not part of the public interface
+            return max(asked_s + _ASK_AGAIN_S, ready_s)
+
+        return min(map(due_s, peers if self._providers is None else {*peers, _DHT}))
 
     def _follow_guests(self) -> None:
         node = self._node

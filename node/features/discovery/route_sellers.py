@@ -13,10 +13,12 @@ The node of a hosted guest dials nobody, so its host searches for the recipients
 from __future__ import annotations
 
 import logging
+import math
 from typing import Final
 
 import trio
 
+from passby.node import _wakeups
 from passby.node.network.dial_race import connect_first
 from passby.node.network.interface import PeerId
 from passby.node.network.subnets import ip_in
@@ -25,7 +27,7 @@ from passby.node.participant import Participant
 from passby.protocol.errors import LocalError, RemoteError
 
 _ROUND_S: Final = 2
-"""Seconds between checks for sellers who are not connected."""
+"""Minimum seconds between searches."""
 _ASKS_BURST: Final = 2
 _ASKS_PER_S: Final = 6 / 3600
 """Sustained requests to one peer, which limits the retries while a seller is offline."""
@@ -59,6 +61,21 @@ class RouteSellerFinder:
         """The device key for each key ID to which a guest's message could not be sent."""
         node.replication.on_introduced(self._on_introduced)
         node.messenger.on_not_forwarded(self._on_not_forwarded)
+        self._wakeup = _wakeups.Wakeup()
+        for event in (
+            node.followed_chains._on_routes,  # noqa: SLF001 - not part of the public interface
+            node.followed_chains.on_spoken,
+            node.chains.on_heads,
+            node.messenger.on_stored,
+            node.trading.trade_service.on_trade,
+            node.replication.on_introduced,
+            node.replication._on_peer_scope,  # noqa: SLF001 - not part of the public interface
+        ):
+            event(self._wake_if_on_route)
+
+    def _wake_if_on_route(self, *_event_arguments: object) -> None:
+        if self._node.followed_chains.route_cells:
+            self._wakeup.set()
 
     def _on_not_forwarded(self, key_id: bytes) -> None:
         node = self._node
@@ -69,6 +86,7 @@ class RouteSellerFinder:
             is_along_routes = not route_cells.isdisjoint(node.followed_chains.spoken(author))
             if is_along_routes and (node.trade_encryption.key_of(author) or b"").startswith(key_id):
                 self._guest_recipients[key_id] = author
+                self._wakeup.set()
                 break
         if len(self._guest_recipients) > _GUEST_RECIPIENTS_MAX:
             del self._guest_recipients[next(iter(self._guest_recipients))]
@@ -86,10 +104,23 @@ class RouteSellerFinder:
             self._introduced.set()
 
     async def run(self) -> None:
-        """Search at intervals while a seller is missing, until cancelled."""
+        """Search whenever a seller is missing and the rate limits allow, until cancelled."""
         while True:
             await self.search()
-            await trio.sleep(_ROUND_S)
+            earliest_s = trio.current_time() + _ROUND_S
+            await self._wakeup.wait(max(earliest_s, self._next_search_s()))
+            await trio.sleep_until(earliest_s)
+
+    def _next_search_s(self) -> float:
+        if self._candidates:
+            return self._dial_limit._ready_s()  # noqa: SLF001 - not part of the public interface
+        node, cells = self._node, {cell for cells in self.missing().values() for cell in cells}
+        times_s = (
+            self._ask_limits._ready_s(peer)  # noqa: SLF001 - not part of the public interface
+            for peer in node.network.connected_since()
+            if not cells.isdisjoint(node.replication.cells_of(peer))
+        )
+        return min(times_s, default=math.inf)
 
     def missing(self) -> dict[bytes, set[int]]:
         """Return the route cells of each seller who is needed but not connected.

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from typing import TYPE_CHECKING, Final
 
 from passby.node.feature import NodeFeature, route
 from passby.node.features.discovery.api import DiscoveryFeature
 from passby.node.features.neighbour_search import wording
 from passby.node.home.data_directory import Home
+from passby.node.network.backoff import Backoff
 from passby.node.network.neighbour_search import Neighbour, NeighbourSearch, Situation
 from passby.protocol.i18n import gettext as _
 
@@ -16,8 +18,10 @@ if TYPE_CHECKING:
 
     from passby.node.api.service import Service
 
-_WATCH_EVERY_S: Final = 1.0
-"""Seconds between checks for progress. Open pages lag behind by at most this much."""
+_LAG_S: Final = 1.0
+"""Seconds over which changes are gathered. Open pages lag behind by this much."""
+_STALLED_CHECK_MAX_S: Final = 600
+"""Maximum backoff in seconds between checks of a stalled sync from which nothing arrives."""
 _STALLED_AFTER_MS: Final = 45_000
 """Milliseconds of syncing without any listing, after which the user is offered next steps."""
 
@@ -26,6 +30,8 @@ class NeighbourSearchFeature(NodeFeature):
     """Combines the node's connections, its listings and public discovery into one report."""
 
     def __init__(self, node: Service) -> None:
+        from passby.node import _wakeups
+
         self._node = node.participant
         self._discovery = node.feature(DiscoveryFeature)
         self._can_discover = not Home(node.home).is_trip
@@ -33,6 +39,24 @@ class NeighbourSearchFeature(NodeFeature):
         node.health.figures.append(lambda: {"neighbour_search": self._report()})
         node.health.checks["discovery"] = self._check_discovery
         node.tasks["the progress of the neighbour search"] = self._emit_changes
+        self._wakeup = _wakeups.Wakeup()
+        self._has_listings = False
+        """Whether other people's listings had arrived at the latest check."""
+        self._discovery._on_progress(self._wakeup.set)  # noqa: SLF001 - not part of the public interface
+        self._node.market.on_removed(self._wakeup.set)
+        changes = _wakeups.network_changes(self._node.network)
+        for event in (
+            changes.on_peers,
+            changes.on_identified,
+            self._node.replication.on_introduced,
+            self._node.chains.on_heads,
+            self._node.market.on_added,
+        ):
+            event(self._wake_if_without_listings)
+
+    def _wake_if_without_listings(self, *_event_arguments: object) -> None:
+        if not self._has_listings:
+            self._wakeup.set()
 
     @route("GET /v1/neighbour-search")
     async def show(self) -> NeighbourSearch:
@@ -95,6 +119,7 @@ class NeighbourSearchFeature(NodeFeature):
         now_ms = self._node.clock()
         if self._syncing_since_ms is None:
             self._syncing_since_ms = now_ms
+            self._wakeup.set()  # a page that shows this sync must learn of its end
         return "stalled" if now_ms - self._syncing_since_ms >= _STALLED_AFTER_MS else "syncing"
 
     def _momentary_situation(self, neighbours: list[Neighbour], *, has_listings: bool) -> Situation:
@@ -126,18 +151,24 @@ class NeighbourSearchFeature(NodeFeature):
         """Emit an event when discovery or a first sync changes state, until cancelled."""
         import trio
 
-        previous = self._watched_state()
+        previous, stalled = self._watched_state(), Backoff(_LAG_S, _STALLED_CHECK_MAX_S)
         while True:
-            await trio.sleep(_WATCH_EVERY_S)
+            await trio.sleep(_LAG_S)
             if (current := self._watched_state()) != previous:
                 previous = current
                 self._node.events.emit({"kind": "neighbour-search"})
+            # The end of a sync has no event, so it is checked for while the sync lasts.
+            if (sync_state := current[-1]) != "syncing":
+                stalled.extend(trio.current_time())
+                if await self._wakeup.wait(stalled.until_s if sync_state else math.inf):
+                    stalled.reset()
 
     def _watched_state(self) -> tuple[object, ...]:
         """Return the parts of the report that change without an event of their own."""
         progress = self._discovery.snapshot()
         # Once listings have arrived, the situation changes only with the connections.
-        if self._count_listings()[1]:
+        self._has_listings = self._count_listings()[1] > 0
+        if self._has_listings:
             self._syncing_since_ms = None
             sync_state = None
         else:

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import logging
+from bisect import bisect_left
 from collections.abc import Callable, Collection
+from functools import partial
 from typing import Final, Literal, NamedTuple, Protocol
 
 import trio
 from base58 import b58decode
 
+from passby.node import _wakeups
 from passby.node.features.discovery.public.client import KadClient, OfflineError
 from passby.node.network.interface import PeerId
 from passby.node.network.token_bucket import Bucket
 from passby.node.participant import Participant
-from passby.protocol.rendezvous import announcement_keys
+from passby.protocol.rendezvous import ROTATION_MS, announcement_keys
 
 RENEW_MS: Final = 4 * 3600 * 1000
 """Milliseconds after which a record is announced again.
@@ -27,8 +30,6 @@ ANNOUNCEMENTS_PER_S: Final = 1 / 120
 """Sustained rate of announcements, which limits the cost of a relay that keeps failing."""
 _DEBOUNCE_S: Final = 0.5
 """Seconds to wait after a change of the addresses, because a second relay usually follows."""
-_POLL_S: Final = 30
-"""Seconds between checks of the wall clock, which jumps when the machine resumes from sleep."""
 
 log = logging.getLogger("passby.net")
 
@@ -51,6 +52,12 @@ class AddressSource(Protocol):
 
     async def run(self) -> None:
         """Test reachability and hold relay reservations until cancelled."""
+
+
+def _next_rotation_ms(key_at: Callable[[int], object], now_ms: int) -> int:
+    """Return the first time at which `key_at`, a function of the time, has a new result."""
+    key, times_ms = key_at(now_ms), range(now_ms, now_ms + ROTATION_MS)
+    return now_ms + bisect_left(times_ms, 1, key=lambda at_ms: int(key_at(at_ms) != key))
 
 
 class _Announcement(NamedTuple):
@@ -98,20 +105,36 @@ class Announcer:
 
     async def run(self) -> None:
         """Announce whenever the addresses or keys change or a record is old, until cancelled."""
+        with _wakeups.on_clock_jump(self._node.clock, lambda _skipped_ms: self._wait.cancel()):
+            await self._announce_when_due()
+
+    async def _announce_when_due(self) -> None:
         backoff_s = RETRY_FIRST_S
         while True:
             addresses = frozenset(self._source.addresses())
             key = self._next_due(addresses)
-            wait_s = _POLL_S
-            if key is not None and self._limit.take(trio.current_time()):
+            if key is None:
+                wait_s = self._until_due_s()
+            elif not self._limit.take(trio.current_time()):
+                wait_s = self._limit._ready_s() - trio.current_time()  # noqa: SLF001 - not part of the public interface
+            else:
                 if await self._announce(key, addresses):
                     backoff_s = RETRY_FIRST_S
                     continue
                 wait_s, backoff_s = backoff_s, min(RETRY_MAX_S, 2 * backoff_s)
             if addresses == frozenset(self._source.addresses()):
-                with trio.move_on_after(wait_s) as self._wait:
+                with trio.move_on_after(max(0, wait_s)) as self._wait:
                     await self._source.changed()
                 await trio.sleep(_DEBOUNCE_S)
+
+    def _until_due_s(self) -> float:
+        """Return the seconds until the keys change or a record is old."""
+        node, now_ms = self._node, self._node.clock()
+        keys_at = partial(announcement_keys, node.network_id, node.location_privacy.topic)
+        times_ms = [_next_rotation_ms(keys_at, now_ms)]
+        if self._source.addresses():
+            times_ms += (last.at_ms + RENEW_MS for last in self._accepted.values())
+        return (min(times_ms) - now_ms) / 1000
 
     def _keys(self) -> list[bytes]:
         node = self._node

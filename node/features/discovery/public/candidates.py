@@ -134,6 +134,11 @@ class Candidates:
         due = (entry for entry in self._entries.values() if entry.not_before_s <= now_s)
         return min(filter(is_wanted, due), key=lambda entry: entry.cost, default=None)
 
+    def _next_attempt_s(self, is_wanted: Callable[[Candidate], bool]) -> float:
+        """Return the earliest end of a wanted candidate's backoff."""
+        wanted = filter(is_wanted, self._entries.values())
+        return min((entry.not_before_s for entry in wanted), default=float("inf"))
+
     def _back_off(self, candidate: Candidate, now_s: float) -> None:
         backoff_s = min(RETRY_MAX_S, RETRY_FIRST_S * RETRY_FACTOR**candidate.failures)
         candidate.not_before_s = now_s + backoff_s

@@ -6,6 +6,7 @@ once, and then one every 5 s. They are closed when idle, because servers are not
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import AbstractContextManager, asynccontextmanager, nullcontext
@@ -43,6 +44,8 @@ class ServerConnections:
         """When each tracked peer was last used, oldest first."""
         self._users: Counter[PeerId] = Counter()
         self._dial_locks: WeakValueDictionary[PeerId, trio.Lock] = WeakValueDictionary()
+        self._on_used: Callable[[], None] = lambda: None
+        """Called at the end of each `using` block."""
 
     def __contains__(self, peer: PeerId) -> bool:
         return peer in self._used_s
@@ -60,6 +63,7 @@ class ServerConnections:
             self._users -= Counter([peer])
             self._used_s.pop(peer, None)
             self._used_s[peer] = trio.current_time()
+            self._on_used()
 
     async def connect(
         self, server: Server, guard: Callable[[], AbstractContextManager[None]] = nullcontext
@@ -106,6 +110,11 @@ class ServerConnections:
             for index, peer in enumerate(idle)
             if index < len(idle) - IDLE_MAX or self._used_s[peer] <= cutoff_s
         )
+
+    def _next_idle_s(self, after_s: float) -> float:
+        """Return the first time after `after_s` at which a connection has been idle for IDLE_S."""
+        times_s = (used_s + IDLE_S for used_s in self._used_s.values())
+        return min((at_s for at_s in times_s if at_s > after_s), default=math.inf)
 
     async def close_all(self) -> None:
         """Close all connections, and with them their circuits, except to neighbours and own relays.

@@ -13,6 +13,7 @@ from typing import Final
 
 import trio
 
+from passby.node import _wakeups
 from passby.node.features.discovery.public.area import SearchArea
 from passby.node.features.discovery.public.candidates import Candidate, Candidates
 from passby.node.features.discovery.public.client import KadClient, OfflineError, Record
@@ -33,8 +34,8 @@ DIALS_PER_DAY: Final = 2048
 RESOLVES_BURST: Final = 8
 RESOLVES_PER_S: Final = 1 / 300
 """Rate of address lookups, for strangers and again for known neighbours. Each takes many dials."""
-_POLL_S: Final = 2
-"""Seconds between checks for candidates whose backoff or rate limit has ended."""
+_PAUSE_S: Final = 2
+"""Minimum seconds before a round that is due only because a backoff or rate limit has ended."""
 
 log = logging.getLogger("passby.net")
 
@@ -62,7 +63,11 @@ class ProviderDialler:
         self._daily_limit = Bucket(DIALS_PER_DAY / 86_400, DIALS_PER_DAY, now_s)
         self._stranger_resolves = Bucket(RESOLVES_PER_S, RESOLVES_BURST, now_s)
         self._neighbour_resolves = Bucket(RESOLVES_PER_S, RESOLVES_BURST, now_s)
-        self._wakeup = trio.Event()
+        self._wakeup = _wakeups.Wakeup()
+
+    def _on_area_changed(self) -> None:
+        if self._candidates:
+            self._wakeup.set()
 
     def add(self, records: Sequence[Record], cell: int) -> None:
         """Consider the records that a lookup of `cell` has returned."""
@@ -90,13 +95,25 @@ class ProviderDialler:
         """Dial and resolve the best candidates until cancelled."""
         async with trio.open_nursery() as nursery:
             while True:
-                self._wakeup = trio.Event()
                 self._area.note_found(self._candidates.remove(self._network.connected_since()))
                 cells = {None, *self._area.wanted_cells()}
                 self._start_dials(nursery, cells)
                 self._start_resolve(nursery, cells)
-                with trio.move_on_after(_POLL_S if self._candidates else float("inf")):
-                    await self._wakeup.wait()
+                await self._wakeup.wait(self._next_round_s(cells))
+
+    def _next_round_s(self, cells: set[int | None]) -> float:
+        def due_s(wanted: set[int | None], *limits: Bucket, has_address: bool) -> float:
+            attempt_s = self._candidates._next_attempt_s(  # noqa: SLF001 - same package
+                lambda each: bool(each.record.address) == has_address and each.cell in wanted
+            )
+            return max(attempt_s, *(limit._ready_s() for limit in limits))  # noqa: SLF001 - not part of the public interface
+
+        next_s = min(
+            due_s(cells, self._dial_limit, self._daily_limit, has_address=True),
+            due_s({None}, self._neighbour_resolves, has_address=False),
+            due_s(cells - {None}, self._stranger_resolves, has_address=False),
+        )
+        return max(next_s, trio.current_time() + _PAUSE_S)
 
     def _start_dials(self, nursery: trio.Nursery, cells: set[int | None]) -> None:
         def is_wanted(candidate: Candidate) -> bool:

@@ -6,14 +6,18 @@ later finds the other, so the retries only repair lost records and dials.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Final
 
 import trio
 
-from passby.node.features.discovery.public.announcer import AddressSource
+from passby.node import _wakeups
+from passby.node._wakeups import subscriptions as _subscriptions
+from passby.node.features.discovery.public.announcer import AddressSource, _next_rotation_ms
 from passby.node.features.discovery.public.client import KadClient, OfflineError
 from passby.node.features.discovery.public.dialler import ProviderDialler
 from passby.node.network.backoff import Backoff
@@ -31,7 +35,8 @@ _RETRY_MAX_S: Final = 3 * 3600
 SEARCHES_BURST: Final = 8
 SEARCHES_PER_S: Final = 1 / 300
 """Sustained rate of searches for all partners. Each is one announcement and one lookup."""
-_POLL_S: Final = 5
+_PAUSE_S: Final = 5
+"""Minimum seconds between checks for missing partners."""
 
 
 def missing_partners(node: Participant) -> list[bytes]:
@@ -68,30 +73,59 @@ class PartnerFinder:
         self._client = client
         self._source = source
         self._dialler = dialler
-        self.secrets: Callable[[], Collection[bytes]] = tuple
-        """Returns the secret shared with each partner to search for."""
+        self._secrets: Callable[[], Collection[bytes]] = tuple
+        self._wakeup = _wakeups.Wakeup()
         self._searches: dict[bytes, _Search] = {}
         self._limit = Bucket(SEARCHES_PER_S, SEARCHES_BURST, trio.current_time())
 
+    @property
+    def secrets(self) -> Callable[[], Collection[bytes]]:
+        """The function that returns the secret shared with each partner to search for."""
+        return self._secrets
+
+    @secrets.setter
+    def secrets(self, secrets: Callable[[], Collection[bytes]]) -> None:
+        self._secrets = secrets
+        self._wakeup.set()
+
     async def run(self) -> None:
         """Search for each missing partner with a backoff, until cancelled."""
-        while True:
-            await trio.sleep(_POLL_S)
-            node, addresses = self._node, sorted(self._source.addresses())
-            # A new key or a new address starts a new search, without a backoff.
-            current = {
-                key: search
-                for key, search in self._searches.items()
-                if search.addresses == addresses
-            }
-            keys = (partner_key(node.network_id, secret, node.clock()) for secret in self.secrets())
-            self._searches = {key: current.get(key) or _Search(addresses) for key in keys}
-            for key, search in self._searches.items():
-                now_s = trio.current_time()
-                if search.backoff.is_over(now_s) and self._limit.take(now_s):
-                    search.backoff.extend(now_s)
-                    with suppress(OfflineError):
-                        await self._search(key, addresses)
+        node = self._node
+        events = (
+            node.trading.trade_service.on_trade,
+            node.web_of_trust.on_changed,
+            node.replication.on_introduced,
+            node.chains.on_heads,  # a partner's chain has their public key
+        )
+        with _subscriptions.subscribed(self._wakeup.set, events):
+            await trio.sleep(_PAUSE_S)
+            while True:
+                rotation_ms = await self._search_due()
+                earliest_s = trio.current_time() + _PAUSE_S
+                times_s = (search.backoff.until_s for search in self._searches.values())
+                ready_s = self._limit._ready_s()  # noqa: SLF001 - not part of the public interface
+                due_s = max(min(times_s, default=math.inf), ready_s, earliest_s)
+                await self._wakeup.wait_until(node.clock, rotation_ms, due_s)
+                await trio.sleep_until(earliest_s)
+
+    async def _search_due(self) -> int | None:
+        """Run the searches that are due, and return when one of their keys changes."""
+        node, addresses = self._node, sorted(self._source.addresses())
+        # A new key or a new address starts a new search, without a backoff.
+        current = {
+            key: search for key, search in self._searches.items() if search.addresses == addresses
+        }
+        keys_at = [partial(partner_key, node.network_id, secret) for secret in self.secrets()]
+        now_ms = node.clock()
+        keys = (key_at(now_ms) for key_at in keys_at)
+        self._searches = {key: current.get(key) or _Search(addresses) for key in keys}
+        for key, search in self._searches.items():
+            now_s = trio.current_time()
+            if search.backoff.is_over(now_s) and self._limit.take(now_s):
+                search.backoff.extend(now_s)
+                with suppress(OfflineError):
+                    await self._search(key, addresses)
+        return min((_next_rotation_ms(key_at, now_ms) for key_at in keys_at), default=None)
 
     async def _search(self, key: bytes, addresses: list[str]) -> None:
         if addresses:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import logging
 import math
 import random
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -18,6 +18,8 @@ from typing import Final, Literal
 
 import trio
 
+from passby.node import _wakeups
+from passby.node._wakeups import subscriptions as _subscriptions
 from passby.node.features.discovery.public.announcer import AddressSource, Announcer
 from passby.node.features.discovery.public.area import SearchArea
 from passby.node.features.discovery.public.client import READ_WIDTH, KadClient, OfflineError, Record
@@ -50,7 +52,7 @@ _SERVERS_TO_START: Final = 8
 With fewer, most nodes would take the bootstrap nodes as their relays.
 """
 _WATCH_S: Final = 5
-"""Seconds between checks for changed neighbours, routes and addresses, and for idle connections."""
+"""Seconds over which changes of neighbours, routes, addresses and connections are gathered."""
 _JITTER: Final = 0.2
 
 log = logging.getLogger("passby.net")
@@ -101,6 +103,18 @@ class PublicDiscovery:
         self._has_servers = trio.Event()
         self._fewest_servers = READ_WIDTH
         """The lowest `_server_count` since the last announcement."""
+        self._wakeup = _wakeups.Wakeup()
+        self._on_progress: Callable[[], None] = lambda: None
+        """Called when the result of `progress` may have changed, apart from its countdown."""
+        self._connections._on_used = self._on_activity  # noqa: SLF001 - same package
+
+    def _on_activity(self) -> None:
+        self._wakeup.set()
+        self._on_progress()
+
+    def _on_change(self, *_event_arguments: object) -> None:
+        self._dialler._on_area_changed()  # noqa: SLF001 - same package
+        self._on_activity()
 
     @classmethod
     def of(cls, node: Participant, path: Path, bootstrap: Sequence[str]) -> PublicDiscovery:
@@ -161,7 +175,9 @@ class PublicDiscovery:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(self._run_rounds, nursery)
                 nursery.start_soon(self._watch)
+                nursery.start_soon(self._follow_changes)
                 await self._has_servers.wait()
+                self._on_activity()
                 for task in (self._source.run, self._announcer.run, self._dialler.run):
                     nursery.start_soon(task)
                 nursery.start_soon(self.partners.run)
@@ -170,6 +186,23 @@ class PublicDiscovery:
             with trio.CancelScope(shield=True):
                 await self._connections.close_all()
             network.hides_addresses_from = previous
+
+    async def _follow_changes(self) -> None:
+        node, changes = self._node, _wakeups.network_changes(self._network)
+        events = (
+            changes.on_peers,
+            changes.on_identified,
+            changes.on_addresses,
+            self._network._on_link_changed,  # noqa: SLF001 - not part of the public interface
+            node.followed_chains._on_routes,  # noqa: SLF001 - not part of the public interface
+            node.replication._on_peer_scope,  # noqa: SLF001 - not part of the public interface
+            node.replication.on_introduced,
+        )
+        with _subscriptions.subscribed(self._on_change, events):
+            while True:
+                await self._source.changed()
+                self.partners._wakeup.set()  # noqa: SLF001 - same package
+                self._on_change()
 
     async def _run_rounds(self, background: trio.Nursery) -> None:
         while True:
@@ -192,6 +225,7 @@ class PublicDiscovery:
             self._wait.deadline = min(
                 self._wait.deadline, trio.current_time() + self._next_pause_s()
             )
+            self._on_activity()
             with self._wait:
                 await trio.sleep_forever()
 
@@ -213,6 +247,7 @@ class PublicDiscovery:
         cells = [*self._area.around, *route_cells]
         self._state, self._error = "searching", None
         self._cells_searched, self._cells_total = 0, len(cells)
+        self._on_activity()
         providers: set[PeerId] = set()
         self._rest_of_round = trio.CancelScope()
 
@@ -226,6 +261,7 @@ class PublicDiscovery:
             providers.update(record.peer for record in records)
             self._cells_searched += 1
             self._candidates = len(providers)
+            self._on_activity()
 
         # Never cut short: a neighbour stands out from a flood only if the flood was read first.
         await search_cell(cells[0])
@@ -251,9 +287,10 @@ class PublicDiscovery:
     async def _watch(self) -> None:
         """Bring a round forward when it could find something new, and close idle connections."""
         had_neighbours, addresses = False, self._machine_addresses()
-        was_unreachable = False
+        was_unreachable, started_s = False, trio.current_time()
         while True:
-            await trio.sleep(_WATCH_S)
+            await trio.sleep(_WATCH_S - (trio.current_time() - started_s) % _WATCH_S)
+            checked_s = trio.current_time()
             neighbours, previous_addresses = self._area.neighbours(), addresses
             addresses = self._machine_addresses()
             is_left_alone = had_neighbours and not neighbours
@@ -265,6 +302,7 @@ class PublicDiscovery:
             if is_unreachable and not was_unreachable:
                 self._pause_s = PAUSE_FIRST_S
                 self.search_soon()
+                self._on_progress()
             was_unreachable = is_unreachable
             if is_left_alone or is_joined or has_routes or addresses - previous_addresses:
                 self.search_soon()
@@ -276,6 +314,19 @@ class PublicDiscovery:
                 self._dialler.add_missing(self._area.missing())
             self._connections.adopt(server.peer for server in self._table.known())
             await self._connections.close_idle()
+            if not self._awaits_outcome():
+                await self._wakeup.wait(self._next_check_s(checked_s))
+
+    def _awaits_outcome(self) -> bool:
+        """Return whether the first reachability test, or a lost peer's first redial, is pending."""
+        is_testing = self._has_servers.is_set() and self._source.state == "unknown"
+        missing = self._node.reconnector.missing()
+        return is_testing or any(peer.addresses and not peer.tries for peer in missing)
+
+    def _next_check_s(self, checked_s: float) -> float:
+        idle_s = self._connections._next_idle_s(checked_s)  # noqa: SLF001 - same package
+        times_s = (at_s + ROUTE_AGAIN_S for at_s in self._routes_searched_s.values())
+        return min((idle_s, *(at_s for at_s in times_s if at_s > checked_s)))
 
     def _machine_addresses(self) -> set[str]:
         return {address for address in self._network.addresses() if "/p2p-circuit" not in address}

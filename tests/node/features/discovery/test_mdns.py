@@ -140,10 +140,7 @@ LATER_NETWORK = """
 import subprocess
 import trio
 from passby.node.net_libp2p.addresses import reachable
-from passby.node.network import limits
 from passby.node.features.discovery.mdns import MdnsDiscovery
-
-limits.MDNS_LOOK_S = 0.1
 
 def node(peer, port):
     return MdnsDiscovery(peer, lambda: reachable(f"/ip4/0.0.0.0/tcp/{port}"), "topic")

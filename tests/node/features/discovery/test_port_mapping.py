@@ -8,6 +8,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
+from passby.node._wakeups import NetworkChanges
 from passby.node.features.discovery import port_mapping
 from passby.node.features.discovery.port_mapping import PortState, RouterPorts
 from passby.node.network.default_gateway import Router
@@ -136,3 +137,28 @@ async def test_a_port_mapping_is_requested_again_when_the_last_peer_disconnects_
         assert len(router.questions) == before + 2
         assert router.keeper.outside() == [(OUTER, 8080)]
         nursery.cancel_scope.cancel()
+
+
+async def test_a_node_checks_its_network_only_after_a_change_and_reports_the_new_mapping(
+    autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch, nursery: trio.Nursery
+) -> None:
+    del autojump_clock
+    router, changes, states = FakeRouter(monkeypatch), NetworkChanges(), []
+    peers = {"ann": 0.0}
+    router.keeper._follow(changes)
+    nursery.start_soon(router.keeper.keep, EVERYWHERE)
+    await trio.sleep(700)
+    assert [round(at_s - router.questions[0][0]) for at_s, _, _ in router.questions] == [0, 600]
+    router.wanted = [at(2)]
+    await trio.sleep(100)
+    assert len(router.questions) == 2
+    changes.addresses_changed()
+    await trio.sleep(1)
+    assert router.questions[-1][1] == 2
+
+    await trio.sleep(100)
+    changes.on_addresses(lambda: states.append(router.keeper.state))
+    router.keeper.connected_since, router.answer = lambda: peers, NotOpened.REFUSED
+    changes.peers_changed()
+    await trio.sleep(1)
+    assert states == [PortState.REFUSED]

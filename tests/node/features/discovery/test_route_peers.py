@@ -70,8 +70,7 @@ async def test_the_dht_is_asked_when_no_peer_knows_the_area():
         await eventually(lambda: driver.has_lot(lot))
 
 
-async def test_a_host_finds_peers_along_the_routes_of_its_guest(monkeypatch):
-    monkeypatch.setattr("passby.node.features.discovery.route_peers._ROUND_S", 0.05)
+async def test_a_host_finds_peers_along_the_routes_of_its_guest():
     async with street(Libp2pNetworkFactory()) as lane:
         host, seller, _neighbour = await far_apart(lane)
         guest = await lane.open("guest", home=HAARLEM)

@@ -19,6 +19,8 @@ from base58 import b58decode, b58encode
 from multiaddr import Multiaddr
 
 from passby.geo.cells import cell_at, revealed_topic, topics_around
+from passby.node._wakeups import network_changes
+from passby.node.callbacks import Callbacks
 from passby.node.features.discovery.public.servers import ServerTable
 from passby.node.features.discovery.public.service import PublicDiscovery
 from passby.node.net_libp2p.kad_messages import Message
@@ -139,8 +141,6 @@ class _Stream:
 class SimulatedHome:
     """A fake passby node that runs the real public discovery code against the simulated DHT."""
 
-    state = "direct"
-
     def __init__(
         self,
         dht: SimulatedDht,
@@ -158,10 +158,11 @@ class SimulatedHome:
         self.requests: list[Message] = []
         self.dials: list[tuple[float, str]] = []
         self.server_dials: list[str] = []
-        self.routes: frozenset[int] = frozenset()
+        self._routes: frozenset[int] = frozenset()
+        self._on_routes, self._on_link_changed = Callbacks(), Callbacks()
         self.missed: list[str] = []
         self.held_relays: set[str] = set()
-        self._changed = trio.Event()
+        self._changed, self._state = trio.Event(), "direct"
         self.move(ip)
         self.topic = revealed_topic(cell, wide=wide)
         node = SimpleNamespace(
@@ -171,22 +172,50 @@ class SimulatedHome:
             location_privacy=SimpleNamespace(
                 topic=self.topic, topics=topics_around(cell, wide=wide)
             ),
-            followed_chains=SimpleNamespace(planned_cells=lambda: self.routes),
+            followed_chains=SimpleNamespace(
+                planned_cells=lambda: self.routes, _on_routes=self._on_routes
+            ),
+            chains=SimpleNamespace(on_heads=Callbacks()),
+            web_of_trust=SimpleNamespace(on_changed=Callbacks()),
+            trading=SimpleNamespace(trade_service=SimpleNamespace(on_trade=Callbacks())),
             replication=SimpleNamespace(
-                cells_of=lambda peer: frozenset(topics_around(dht.homes[peer].topic))
+                cells_of=lambda peer: frozenset(topics_around(dht.homes[peer].topic)),
+                on_introduced=Callbacks(),
+                _on_peer_scope=Callbacks(),
             ),
             messenger=SimpleNamespace(has_guests=False),
             reconnector=SimpleNamespace(
+                missing=list,
                 missed=lambda: [
                     SimpleNamespace(peer=peer)
                     for peer in self.missed
                     if peer not in self.neighbours
-                ]
+                ],
             ),
         )
         table = ServerTable(path, [dht.servers[0].address])
         self.discovery = PublicDiscovery(node, self, table, self, random.Random(name))
         dht.homes[self.peer_id] = self
+
+    @property
+    def state(self) -> str:
+        return self._state
+
+    @state.setter
+    def state(self, state: str) -> None:
+        self._state = state
+        self._changed.set()
+        self._changed = trio.Event()
+
+    @property
+    def routes(self) -> frozenset[int]:
+        return self._routes
+
+    @routes.setter
+    def routes(self, cells: frozenset[int]) -> None:
+        self._routes = cells
+        for callback in self._on_routes:
+            callback()
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[SimulatedHome]:
@@ -204,6 +233,8 @@ class SimulatedHome:
         self.address = f"/ip4/{ip}/tcp/4411/p2p/{self.peer_id}"
         for peer in list(self.neighbours):
             del self.neighbours[peer], self.dht.homes[peer].neighbours[self.peer_id]
+            network_changes(self.dht.homes[peer]).peers_changed()
+        network_changes(self).addresses_changed()
         self._changed.set()
         self._changed = trio.Event()
 
@@ -243,6 +274,8 @@ class SimulatedHome:
             raise DialError("The connection timed out.")
         await trio.sleep(0.2)
         self.neighbours[other.peer_id] = other.neighbours[self.peer_id] = trio.current_time()
+        for home in (self, other):
+            network_changes(home).peers_changed()
         return other.peer_id
 
     async def disconnect(self, peer: str, *, forget: bool) -> None:

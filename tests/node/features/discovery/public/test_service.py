@@ -291,3 +291,23 @@ async def test_dials_caused_by_a_flood_of_fake_records_stop_at_the_daily_limit(
     async with pair(dht)[0].running() as ann:
         await trio.sleep(300)
         assert len(ann.dials) == 30
+
+
+async def test_a_node_with_a_neighbour_and_a_dead_record_rarely_wakes(autojump_clock):
+    class Steps(trio.abc.Instrument):
+        def before_task_step(self, task):
+            if ".discovery.public." in task.name:
+                times_s.add(round(trio.current_time()))
+
+    dht, times_s = SimulatedDht(1), set()
+    ann, ben = pair(dht)
+    async with SimulatedHome(dht, "gone", "90.3.0.2").running():
+        await trio.sleep(20)
+    del dht.homes[peer_id("gone")]
+    async with ann.running(), ben.running():
+        await trio.sleep(HOUR_S)
+        assert list(ann.neighbours) == [ben.peer_id]
+        assert any("90.3.0.2" in address for _at_s, address in ann.dials)
+        trio.lowlevel.add_instrument(Steps())
+        await trio.sleep(HOUR_S)
+    assert 0 < len(times_s) < 40
