@@ -7,16 +7,14 @@ in the host's `guests/`, reads the host's list.
 
 from __future__ import annotations
 
-import time
-from functools import lru_cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
 import msgspec
-import trio
 
 from passby.ledger.entry_drafts import Draft
 from passby.ledger.limits import FLAGS_READ_MAX
+from passby.node._wakeups import pipes as _pipes
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.market.listing_edit_entries import first_of, newest_id
 from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shortened
@@ -34,7 +32,7 @@ TAKEN_DOWN_MAX: Final = 1000
 A single moderator is unlikely to take down more.
 """
 TAKEN_DOWN_LOOK_S: Final = 5
-"""Seconds between a guest node's polls of its host's list of taken-down offers."""
+"""Deprecated and unused."""
 FLAG_TEXT_MAX: Final = 500
 """Maximum number of characters in the text of a report about an offer: a few sentences."""
 
@@ -134,6 +132,8 @@ async def flag(node: Participant, offer: Record, why: FlagReason, text: str) -> 
 
 NAME: Final = "taken-down.json"
 """Name of the file in the data directory that lists the taken-down offers."""
+_PIPES: Final = "guests/.pipes/taken-down"
+"""The folder in the host's data directory through which its guests' nodes learn of changes."""
 
 
 class TakenDownOffer(msgspec.Struct, frozen=True):
@@ -172,9 +172,9 @@ class TakenDown:
         )
         self._node = node
         is_guest = home.parent.name == "guests"
-        self._host_path = home.parent.parent / NAME if is_guest else None
+        self._home, self._host = home, home.parent.parent if is_guest else None
         self._by_host: frozenset[bytes] = frozenset()
-        self._update_market(frozenset())
+        self._publish()  # guests outlive a restart, after which the list may be a restored one
 
     def all(self) -> tuple[TakenDownOffer, ...]:
         """Return the offers that this node has taken down, oldest takedown first."""
@@ -192,7 +192,7 @@ class TakenDown:
         """
         others = [takedown for takedown in self.all() if takedown.lot != offer.lot]
         self._file.write((*others[1 - TAKEN_DOWN_MAX :], offer))
-        self._update_market(self._by_host)
+        self._publish()
 
     def put_back(self, offer: TakenDownOffer) -> None:
         """Restore an offer that was taken down.
@@ -201,7 +201,11 @@ class TakenDown:
             LocalError: the list cannot be saved. The offer stays hidden.
         """
         self._file.write(tuple(takedown for takedown in self.all() if takedown != offer))
+        self._publish()
+
+    def _publish(self) -> None:
         self._update_market(self._by_host)
+        _pipes.notify_pipes(self._home / _PIPES)
 
     def _update_market(self, by_host: frozenset[bytes]) -> None:
         self._by_host = by_host
@@ -219,22 +223,18 @@ class TakenDown:
                 market.refresh_blocked([record.entry.author])
 
     async def follow_host(self) -> None:
-        """On a node hosted by another, poll the host's list of taken-down offers and apply it.
+        """On a node hosted by another, apply the host's list of taken-down offers as it changes.
 
         Runs until cancelled. On any other node, returns immediately.
         """
-        if self._host_path is None:
-            return
-        while True:
-            period = int(time.monotonic() / TAKEN_DOWN_LOOK_S)
-            self._update_market(_taken_down_by_host(self._host_path, period))
-            await trio.sleep(TAKEN_DOWN_LOOK_S)
+        if (host := self._host) is not None:
+            await _pipes.watch_pipe(
+                host / _PIPES / self._home.name, lambda: self._update_market(_taken_down_in(host))
+            )
 
 
-@lru_cache(maxsize=1)
-def _taken_down_by_host(path: Path, _period: int) -> frozenset[bytes]:
-    """Read the host's list once per period for all guests of this process."""
-    takedowns = PrivateFile(path, tuple[TakenDownOffer, ...], ()).read()
+def _taken_down_in(home: Path) -> frozenset[bytes]:
+    takedowns = PrivateFile(home / NAME, tuple[TakenDownOffer, ...], ()).read()
     return frozenset(bytes.fromhex(takedown.lot) for takedown in takedowns)
 
 

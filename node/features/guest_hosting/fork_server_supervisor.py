@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import os
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -74,7 +75,7 @@ class GuestSupervisor:
                     launch_settings,
                     self._start(launch_settings[0]),
                 )
-            await trio.sleep(HOST_LOOK_S)
+            await _wait_for_exit(self._process)
 
     def _start(self, operator_address: str) -> subprocess.Popen[bytes]:
         command = [
@@ -118,6 +119,19 @@ class GuestSupervisor:
             process.wait(HOST_ENDS_WITHIN_S)
         except subprocess.TimeoutExpired:
             log.warning("the guests' nodes are slow to exit; waiting before restarting them")
+
+
+async def _wait_for_exit(process: subprocess.Popen[bytes]) -> None:
+    """Return once a child that has not been reaped has exited. Without pidfds, return earlier."""
+    try:
+        pidfd = os.pidfd_open(process.pid)
+    except (AttributeError, OSError):  # Linux before 5.3, a sandbox or another system
+        await trio.sleep(HOST_LOOK_S)
+        return
+    try:
+        await trio.lowlevel.wait_readable(pidfd)
+    finally:
+        os.close(pidfd)
 
 
 def near_address(addresses: Sequence[str]) -> str:

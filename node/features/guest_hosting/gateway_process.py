@@ -15,6 +15,7 @@ from typing import Final, NoReturn
 
 import trio
 
+from passby.node import _wakeups
 from passby.node.api import admin_endpoints
 from passby.node.features.guest_hosting._failover import files as _files
 from passby.node.features.guest_hosting._tunnel import dispatch as _dispatch
@@ -152,10 +153,16 @@ async def settle_guests(guests: Guests) -> None:
 
     Covers current and future guests, and runs until cancelled.
     """
+    changed = _wakeups.Wakeup()
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(_files.watch_guests, guests, "gateway", changed.set)
+        await _settle_on_changes(guests, changed)
+
+
+async def _settle_on_changes(guests: Guests, changed: _wakeups.Wakeup) -> None:
     settled: set[str] = set()
     logged: set[str] = set()
     active: list[str] = []
-    version = None
     introduced: list[str] = []
     limiter = trio.CapacityLimiter(_SETTLING_AT_ONCE)
 
@@ -176,9 +183,9 @@ async def settle_guests(guests: Guests) -> None:
                 introduced.append(name)
 
     while True:
-        previous, version = version, _files.folder_version(guests)
-        if version != previous:
-            active = guests.to_run()
+        if settled.issuperset(active):
+            await changed.wait()
+        active = guests.to_run()
         settled.intersection_update(active)  # a later guest may reuse a departed guest's name
         pending = set(active) - settled
         async with trio.open_nursery() as nursery:

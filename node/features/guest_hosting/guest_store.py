@@ -7,6 +7,7 @@
       .https/               the ACME account key and the certificate for `guests_domain`
       .coming/NAME/         a data directory that is being created
       .uploads/             temporary files of the guests' nodes
+      .pipes/               named pipes that notify the running processes of changes
       .waiting/NAME         marks a guest whose browser is waiting for the node to start
       .leaving/NAME         marks a guest whose node must not be started again
       .left/NAME-MOMENT/    a removed guest's data directory, until the operator deletes it
@@ -92,6 +93,7 @@ class Guests:
         self.path = operator / FOLDER
         self._invited_dir = self.path / ".invited"
         self._leaving_dir = self.path / ".leaving"
+        self._pipes_dir = self.path / ".pipes" / "guests"
 
     # --- Listing guests ---
     def names(self) -> list[str]:
@@ -226,6 +228,8 @@ class Guests:
             (self._invited_dir / f"{guest.name}.json").unlink(missing_ok=True)
         except OSError as error:
             raise unwritable(staging_path, error) from error
+        finally:
+            self._notify()
         return self.home(name)
 
     def came_by(self, name: str) -> str:
@@ -292,7 +296,14 @@ class Guests:
             (self._leaving_dir / name).unlink(missing_ok=True)
         except OSError as error:
             raise unwritable(archive_path, error) from error
+        finally:
+            self._notify()
         return archive_path
+
+    def _notify(self) -> None:
+        from passby.node._wakeups import pipes as _pipes  # most commands start without trio
+
+        _pipes.notify_pipes(self._pipes_dir)
 
     # --- The fork server's lock ---
     @contextmanager
@@ -331,6 +342,7 @@ class Guests:
         if (pid := self.launcher()) is not None:
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGHUP)
+        self._notify()
 
     def _make_folders(self) -> None:
         try:

@@ -117,7 +117,7 @@ ANSWER_WITHIN_S: Final = 60.0
 SETTLE_EVERY_S: Final = 2
 """Seconds between attempts to introduce a new guest to the operator's node."""
 HOST_LOOK_S: Final = 2
-"""Seconds between checks by the operator's node that the fork server is still running."""
+"""Seconds between checks that the fork server is running, where its exit cannot be awaited."""
 HOST_AGAIN_S: Final = 2
 """Seconds to wait before restarting the fork server, so that a crash loop cannot flood the log."""
 HOST_ENDS_WITHIN_S: Final = 12

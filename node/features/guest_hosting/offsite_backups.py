@@ -8,12 +8,13 @@ of the community. While there is none, one trusted peer that stores backups for 
 from __future__ import annotations
 
 import logging
+import math
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 import trio
 
-from passby.node import _community
+from passby.node import _community, _wakeups
 from passby.node.features.community_node import _partner_api, _rpc
 from passby.node.features.guest_hosting._failover import files as _files
 from passby.node.home.data_directory import Home
@@ -29,10 +30,12 @@ if TYPE_CHECKING:
     from passby.node.network.interface import PeerId
 
 LOOK_EVERY_S: Final = 20
-"""Seconds between checks for peers that lack a backup. A new backup is forwarded at once."""
+"""Seconds between checks after a failure, and for partners that have stopped answering."""
 ASK_AGAIN_S: Final = 3600
 """Seconds before offering a backup again to a peer that did not accept it, but may do so later."""
 _ASK_PARTNER_AGAIN_S: Final = 120
+_RECHECK_S: Final = 3600
+"""Seconds between checks for guests' backups that have expired or were deleted."""
 _PAUSE_S: Final = 1
 """Minimum seconds between rounds, each of which considers every guest."""
 _GRACE_S: Final = 600
@@ -69,18 +72,27 @@ class OffsiteBackups:
         """Since when this node has been waiting for the backup of each guest's change."""
         self._at_risk_since_s: dict[bytes, float] = {}
         self._retry_at_s: dict[tuple[bytes, PeerId], float] = {}
-        self._wakeup = trio.Event()
+        self._has_failed = False
+        self._wakeup = _wakeups.Wakeup()
         self._community.on_backup(self._on_backup)
-        self._community.on_changed(self._wake)
-        self._partners.on_contact(lambda _peer: self._wake())
+        network = self._node.network
+        for event in (
+            self._community.on_changed,
+            self._others_backups._on_refused,  # noqa: SLF001 - not part of the public interface
+            self._partners.on_contact,
+            self._node.chains.on_revoked,
+            self._node.web_of_trust.on_changed,
+            network.gate.capacity.on_changed,
+            _wakeups.network_changes(network).on_peers,
+            _wakeups.network_changes(network).on_identified,
+        ):
+            event(self._wakeup.set)
         node.health.checks["guest backups"] = self._check
-
-    def _wake(self) -> None:
-        self._wakeup.set()
 
     async def _note_change(self, peer: PeerId, change: _community_messages.Changed) -> bool:
         if device := self._node.peer_identities.of(peer):
             self._changed_ms[device] = change.at_ms
+            self._wakeup.set()
         return True
 
     async def _on_backup(self, device: bytes, _made_at_ms: int) -> None:
@@ -88,7 +100,7 @@ class OffsiteBackups:
         if device in self._community.guests():
             if not self._record(device).copies:
                 self._partners.wake()  # they accept backups only of the guests that they know
-            self._wake()
+            self._wakeup.set()
 
     def _record(self, device: bytes) -> _files.GuestRecord:
         if device not in self._records:
@@ -115,25 +127,46 @@ class OffsiteBackups:
     async def run(self) -> None:
         """Forward new guest backups to peers, until cancelled."""
         busy: set[PeerId | None] = set()
+        skipped: set[PeerId | None] = set()
 
         async def forward(partner: PeerId | None) -> None:
             with suppress(RemoteError):  # the next round tries again
                 await (self._forward_to(partner) if partner else self._forward_to_neighbours())
             busy.discard(partner)
+            if partner in skipped:
+                skipped.discard(partner)
+                self._wakeup.set()
 
         async with trio.open_nursery() as nursery:
             while True:
-                self._wakeup = trio.Event()
+                started_s, started_ms = trio.current_time(), self._node.clock()
                 self._forget_outdated()
                 # Each partner has its own task, so that a slow one delays nothing else.
                 for partner in self._partners.online() or (None,):
-                    if partner not in busy:
+                    if partner in busy:
+                        skipped.add(partner)
+                    else:
                         busy.add(partner)
                         nursery.start_soon(forward, partner)
                 await self._update_records()
                 await trio.sleep(_PAUSE_S)
-                with trio.move_on_after(LOOK_EVERY_S):
-                    await self._wakeup.wait()
+                # A change counts only once its time has come, as after the clock was set back.
+                early_ms = (at_ms for at_ms in self._changed_ms.values() if at_ms > started_ms)
+                await self._wakeup.wait_until(
+                    self._node.clock, min(early_ms, default=None), self._next_round_s(started_s)
+                )
+
+    def _next_round_s(self, started_s: float) -> float:
+        """Return the first deadline after the start of the latest round."""
+        is_unsettled = self._has_failed or self._partners.active()
+        waits_since_s = (*self._at_risk_since_s.values(), *self._awaited_since_s.values())
+        deadlines_s = (
+            trio.current_time() + LOOK_EVERY_S if is_unsettled else math.inf,
+            started_s + _RECHECK_S,
+            *self._retry_at_s.values(),
+            *(since_s + _GRACE_S for since_s in waits_since_s),
+        )
+        return min(at_s for at_s in deadlines_s if at_s > started_s)
 
     def _forget_outdated(self) -> None:
         """Drop expired retry times, and the lists of partners that have reconnected or left."""
@@ -145,7 +178,7 @@ class OffsiteBackups:
         self._listed_on_s = current
 
     async def _update_records(self) -> None:
-        hosts = list(self._partners.hosts())
+        hosts, self._has_failed = list(self._partners.hosts()), False
         for device, root in self._community.guests().items():
             try:
                 if device in self._node.chains.sealed:
@@ -157,6 +190,7 @@ class OffsiteBackups:
                     self._records[device] = record
             except LocalError as error:
                 log.warning("could not record where a guest's backup is: %s", error)
+                self._has_failed = True
             await trio.lowlevel.checkpoint()
 
     def _assess(self, device: bytes, hosts: list[PeerId]) -> _files.GuestRecord:
@@ -204,7 +238,7 @@ class OffsiteBackups:
             if times is None:
                 return
             self._stored[partner] = times
-            self._wake()
+            self._wakeup.set()
         stored = self._stored[partner]
         for device in self._current_guests():
             if (
@@ -228,6 +262,7 @@ class OffsiteBackups:
         if (device, peer) in self._retry_at_s:
             return None
         self._retry_at_s[device, peer] = trio.current_time() + retry_s
+        self._wakeup.set()  # there is a new deadline
         try:
             label, data = await trio.to_thread.run_sync(read_kept, self._backups_path, device)
             status = await leave_backup(self._node.network, peer, label, data)
@@ -237,5 +272,5 @@ class OffsiteBackups:
         if status is not KeepStatus.KEPT:
             return None
         self._retry_at_s.pop((device, peer), None)
-        self._wake()
+        self._wakeup.set()
         return label.made_at_ms

@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 import msgspec
 import trio
 
+from passby.node import _wakeups
 from passby.node._community import Hosted
 from passby.node.features.guest_hosting._failover.files import CommunityFiles
 from passby.node.home import _state_files, database_export
@@ -33,8 +34,6 @@ _RECHECK_S: Final = 3600
 """Seconds between checks without an event, for changes that background tasks make."""
 _REPORT_AGAIN_S: Final = 120
 """Seconds before the next check if the host has not received the result of the last one."""
-_ALONE_S: Final = 60
-"""Seconds between checks for a first partner. Until then, the daily backup is enough."""
 _INCIDENTAL: Final = frozenset({"news", "searched", "favourite-prices", "taken-down"})
 """The collections that change when the guest only browses, or when neighbours act."""
 
@@ -60,7 +59,7 @@ class Changes:
         self._node, self._home, self._files = node, home, files
         self._hosted, self._maps = node.part(Hosted), node.part(LazyMaps)
         self._saved = self._maps.map("last_change", _Change, 1)
-        self._wakeup = trio.Event()
+        self._wakeup, self._partners_changed = _wakeups.Wakeup(), _wakeups.Wakeup()
         if files.partners():
             self._hosted.changed_ms = self._last().at_ms
 
@@ -72,19 +71,28 @@ class Changes:
         self._wakeup.set()
 
     async def run(self) -> None:
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(self._files.watch_partners, self._home.path.name, self._on_partners)
+            await self._check_when_due()
+
+    def _on_partners(self) -> None:
+        self._partners_changed.set()
+        self.suspect()
+
+    async def _check_when_due(self) -> None:
         while True:
             await trio.sleep(_DELAY_S)
-            while not self._files.partners():
+            while not self._files.partners():  # until then, the daily backup is enough
                 self._hosted.changed_ms = None
-                await trio.sleep(_ALONE_S)
-            self._wakeup = trio.Event()
+                await self._partners_changed.wait()
+            self._wakeup = _wakeups.Wakeup()  # this check covers the events so far
             try:
                 await self._check()
             except LocalError as error:
                 log.warning("could not check whether a backup is due: %s", error)
             is_reported = await self._report(Changed(self._last().at_ms))
-            with trio.move_on_after(_RECHECK_S if is_reported else _REPORT_AGAIN_S):
-                await self._wakeup.wait()
+            pause_s = _RECHECK_S if is_reported else _REPORT_AGAIN_S
+            await self._wakeup.wait(trio.current_time() + pause_s)
 
     async def _check(self) -> None:
         chains = self._node.chains

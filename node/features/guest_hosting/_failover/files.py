@@ -9,12 +9,14 @@ The node can derive them again, so a damaged file counts as a missing one.
 from __future__ import annotations
 
 import os
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, TypeVar
 
 import msgspec
 
+from passby.node._wakeups import pipes as _pipes
 from passby.node.features.guest_hosting.guest_store import FOLDER, Guests
 from passby.node.home.atomic_files import replace_private, unwritable
 from passby.protocol.errors import LocalError, RemoteError
@@ -54,6 +56,7 @@ class CommunityFiles:
 
     def __init__(self, operator: Path) -> None:
         self._folder = operator / FOLDER / ".community"
+        self._partner_pipes = operator / FOLDER / ".pipes" / "partners"
 
     def partners(self) -> dict[str, str]:
         return self._read("nodes", dict[str, str])
@@ -61,6 +64,11 @@ class CommunityFiles:
     def write_partners(self, origins: dict[str, str]) -> None:
         if origins != self.partners():
             self._write("nodes", origins)
+            _pipes.notify_pipes(self._partner_pipes)
+
+    async def watch_partners(self, guest: str, on_change: Callable[[], None]) -> None:
+        """Call `on_change` at once and whenever `partners` has changed, until cancelled."""
+        await _pipes.watch_pipe(self._partner_pipes / guest, on_change)
 
     def recovery_links(self) -> list[str]:
         return [origin + RECOVERY_PATH for origin in self.partners().values() if origin]
@@ -93,6 +101,11 @@ def folder_version(guests: Guests) -> tuple[int, int] | None:
     except OSError:
         return None
     return status.st_mtime_ns, status.st_nlink
+
+
+async def watch_guests(guests: Guests, reader: str, on_change: Callable[[], None]) -> None:
+    """Call `on_change` at once and whenever a guest is added or removed, until cancelled."""
+    await _pipes.watch_pipe(guests._pipes_dir / reader, on_change)  # noqa: SLF001 - same package
 
 
 def certificate_of(guests: Guests, name: str) -> Certificate | None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -11,6 +11,7 @@ from typing import Final
 import msgspec
 import trio
 
+from passby.node import _wakeups
 from passby.node.features.guest_hosting._tunnel import handover, wire
 from passby.node.features.guest_hosting._tunnel.pool import Pool, Slot
 from passby.node.features.guest_hosting._tunnel.wire import Response, Status
@@ -37,8 +38,6 @@ MEMBERS_MAX: Final = 64
 """Open tunnels. Their peers are never evicted, so this must stay below `INBOUND_MAX`."""
 _WAITING_MAX: Final = 32
 """Registrations that are not open, which anyone can make."""
-_RECHECK_S: Final = 2
-"""Seconds between checks of a registration, which notice blocks, revocations and lost trust."""
 _CHUNK_BYTES: Final = 32 * 1024
 _BROKEN: Final = (RemoteError, OSError, trio.BrokenResourceError, trio.ClosedResourceError)
 
@@ -83,15 +82,37 @@ class Front:
         self._rates = Buckets[str](_CONNECTIONS_PER_S, 2 * CONNECTIONS_MAX, _ADDRESSES_MAX)
         self.on_pending: Callable[[], None] = lambda: None
         """Called when a registration needs the operator's decision."""
+        self._wakeup = _wakeups.Wakeup()
+        node.blocked_authors.on_changed(self._wakeup.set)
+        node.web_of_trust.on_changed(self._wakeup.set)
+        node.chains.on_revoked(self._wakeup.set)
+        node.chains.on_heads(self._on_heads)
         self._network.handle(wire.REGISTER_PROTOCOL, self._serve)
+
+    def _on_heads(self, authors: Iterable[bytes]) -> None:
+        """A member's chain names their root key, which may arrive after their registration."""
+        devices = {member.certificate.device for member in self.registrations.values()}
+        if devices and not devices.isdisjoint(authors):
+            self._wakeup.set()
 
     async def run(self) -> None:
         """Forward the connections that the gateway hands over, until cancelled."""
-        await handover.receive(self._home, self._forward)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(self._review_on_changes)
+            await handover.receive(self._home, self._forward)
+            nursery.cancel_scope.cancel()
+
+    async def _review_on_changes(self) -> None:
+        while True:
+            await self._wakeup.wait()
+            self._end_outdated()
 
     def change(self, policy: Policy) -> None:
         """Store a new policy, and end the registrations whose status it changes."""
         self.policy.write(policy)
+        self._end_outdated()
+
+    def _end_outdated(self) -> None:
         for registration in list(self.registrations.values()):
             if self._status_of(registration) is not registration.status:
                 self._end(registration)
@@ -146,10 +167,7 @@ class Front:
         try:
             with registration.scope:
                 await stream.send_all(Response(registration.status, self.domain).encode())
-                while self._status_of(registration) is registration.status:
-                    with trio.move_on_after(_RECHECK_S):
-                        await stream.receive_some(1)
-                        break
+                await stream.receive_some(1)
         finally:
             self._end(registration)
 
@@ -173,6 +191,7 @@ class Front:
             del self.registrations[registration.peer]
             if registration.status is Status.OPEN:
                 self._network.gate.tunnel_peers.discard(registration.peer)
+                self._wakeup.set()  # another registration may be waiting for its name or place
 
     async def challenge_response(self, host: str, path: str) -> str | None:
         """Return a member's response to an HTTP-01 challenge.

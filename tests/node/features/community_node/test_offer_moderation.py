@@ -11,7 +11,6 @@ from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import Street, street
 
 from passby.ledger.reader_sqlite import SqliteReader
-from passby.node.features.community_node import offer_moderation as taken_down
 from passby.node.features.community_node.offer_moderation import (
     TakenDown,
     TakenDownOffer,
@@ -32,9 +31,8 @@ async def lane() -> AsyncIterator[Street]:
 
 @pytest.mark.slow
 async def test_a_takedown_hides_the_listing_from_the_host_and_its_guests_only(
-    lane: Street, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    lane: Street, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr(taken_down, "TAKEN_DOWN_LOOK_S", 0.01)
     host, guest, ben = await lane.start_connected("host", "guest", "ben")
     lot = await ben.list()
     await eventually(lambda: host.has_lot(lot) and guest.has_lot(lot))
