@@ -11,6 +11,7 @@ In a community of several nodes, a member uses one of them, and moves to another
 from __future__ import annotations
 
 import logging
+import math
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -18,6 +19,7 @@ from typing import Final, Protocol, runtime_checkable
 
 import trio
 
+from passby.node import _wakeups
 from passby.node.features.community_node import _rpc
 from passby.node.features.community_node.directory import list_self, look_up
 from passby.node.network.backoff import Backoff
@@ -33,6 +35,7 @@ from passby.protocol.errors import LocalError, RemoteError
 COMMUNITIES_MAX: Final = 8
 """Maximum number of communities in which this node holds a relay reservation."""
 _ROUND_S: Final = 2
+"""Minimum seconds between two rounds of work for one community."""
 _RETRY_MAX_S: Final = 60
 """Maximum backoff in seconds for redialling, reserving and looking up a member who is offline."""
 _LOOKUPS_PER_ROUND: Final = 2
@@ -64,6 +67,12 @@ class _Community:
     listed_on_s: float | None = None
     """The start time of the connection on which this node was listed."""
     seen_s: float = field(default_factory=trio.current_time)
+    """When the node was last known to be connected."""
+    is_connected: bool = False
+    started_s: float = -math.inf
+    """The start of the latest round."""
+    is_changed: bool = True
+    """Whether there has been an event since then."""
     refresh_s: float = float("-inf")
     redial: Backoff = field(default_factory=_new_backoff)
     enrol: Backoff = field(default_factory=_new_backoff)
@@ -81,7 +90,21 @@ class Membership:
         self._save = _save
         self._node, self._network = node, node.network
         self._communities: dict[PeerId, _Community] = {}
-        self._has_any = trio.Event()
+        self._wakeup = _wakeups.Wakeup()
+        changes = _wakeups.network_changes(self._network)
+        for event in (
+            changes.on_peers,
+            changes.on_addresses,
+            node.replication.on_introduced,
+            node.messenger.on_stored,
+            node.trading.trade_service.on_trade,
+        ):
+            event(self._on_change)
+
+    def _on_change(self, *_event_arguments: object) -> None:
+        for community in self._communities.values():
+            community.is_changed = True
+            self._wakeup.set()
 
     def add(self, link: CommunityLink) -> None:
         """Start maintaining a community, or replace its link. At the limit, drop the oldest."""
@@ -89,7 +112,7 @@ class Membership:
         self._communities[link.peer_id] = _Community(link)
         if len(self._communities) > COMMUNITIES_MAX:
             del self._communities[next(iter(self._communities))]
-        self._has_any.set()
+        self._wakeup.set()
 
     async def remove(self, peer: PeerId) -> None:
         """Stop maintaining a community. Disconnecting ends the listing and the reservation."""
@@ -100,7 +123,6 @@ class Membership:
 
     async def run(self) -> None:
         """Maintain the communities until cancelled."""
-        await self._has_any.wait()
         busy: set[PeerId] = set()
 
         async def maintain(peer: PeerId, community: _Community) -> None:
@@ -110,16 +132,40 @@ class Membership:
                 log.debug("community node %s: %s", peer, error)
             finally:
                 busy.discard(peer)
+                self._wakeup.set()
 
         async with trio.open_nursery() as nursery:
             while True:
-                for peer in self._communities.keys() - busy:
+                now_s, next_s = trio.current_time(), math.inf
+                for peer, community in self._communities.items():
+                    if peer in busy:
+                        continue
+                    if (due_s := self._due_s(peer, community)) > now_s:
+                        next_s = min(next_s, due_s)
+                        continue
                     busy.add(peer)
-                    nursery.start_soon(maintain, peer, self._communities[peer])
-                await trio.sleep(_ROUND_S)
+                    community.started_s, community.is_changed = now_s, False
+                    nursery.start_soon(maintain, peer, community)
+                await self._wakeup.wait(next_s)
+
+    def _due_s(self, peer: PeerId, community: _Community) -> float:
+        """Return the time of a community's next round."""
+        earliest_s = community.started_s + _ROUND_S
+        if community.is_changed:
+            return earliest_s
+        if (since_s := self._network.connected_since().get(peer)) is None:
+            return max(earliest_s, community.redial.until_s)
+        deadlines_s = [community.refresh_s, *(each.until_s for each in community.lookups.values())]
+        is_enrolled = community.listed_on_s == since_s and not self._needs_reservation(peer)
+        if self._node.is_told_of and not is_enrolled:
+            deadlines_s.append(community.enrol.until_s)
+        return max(earliest_s, min(deadlines_s))
 
     async def _maintain(self, peer: PeerId, community: _Community) -> None:
         now_s, since_s = trio.current_time(), self._network.connected_since().get(peer)
+        if community.is_connected:
+            community.seen_s = now_s
+        community.is_connected = since_s is not None
         if since_s is None:
             # The network redials only the address that worked. On another Wi-Fi, it may not.
             if not community.redial.take(now_s):
@@ -130,7 +176,6 @@ class Membership:
                 await connect_first(self._network, community.link.multiaddrs())
             return
         community.redial.reset()
-        community.seen_s = now_s
         if self._node.is_told_of:
             try:
                 await self._enrol(peer, community, since_s)
@@ -169,7 +214,7 @@ class Membership:
     async def _enrol(self, peer: PeerId, community: _Community, since_s: float) -> None:
         """Get a directory listing and a relay reservation, unless this node has both."""
         network, is_listed = self._network, community.listed_on_s == since_s
-        is_reserved = any(f"/{peer}/p2p-circuit/" in address for address in network.addresses())
+        is_reserved = not self._needs_reservation(peer)
         if is_listed and is_reserved:
             community.enrol.reset()
         elif community.enrol.take(trio.current_time()):
@@ -178,6 +223,11 @@ class Membership:
                 community.listed_on_s = since_s
             if not is_reserved and isinstance(network, _RelayClient):
                 await network.ask_relay(self._relay_address(community.link))
+
+    def _needs_reservation(self, peer: PeerId) -> bool:
+        return isinstance(self._network, _RelayClient) and not any(
+            f"/{peer}/p2p-circuit/" in address for address in self._network.addresses()
+        )
 
     def _needed_authors(self) -> set[bytes]:
         node = self._node

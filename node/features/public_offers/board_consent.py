@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import logging
+import math
 from pathlib import Path
 from typing import Final, NamedTuple
 
 import trio
 
+from passby.node import _wakeups
+from passby.node._wakeups import subscriptions as _subscriptions
 from passby.node.features.public_offers.board_protocol import send_consent
 from passby.node.home import _state_files
 from passby.node.home.atomic_files import PrivateFile
@@ -16,8 +19,6 @@ from passby.node.parsing.json_value import HexText
 from passby.protocol.errors import RemoteError
 
 log = logging.getLogger(__name__)
-_POLL_S: Final = 3
-"""Seconds between checks for newly connected peers."""
 _REFRESH_S: Final = 600
 """Seconds after which a peer is told again, which renews the consent and finds new boards."""
 _RETRY_FIRST_S: Final = 3
@@ -45,7 +46,7 @@ class BoardConsent:
         self._network = network
         self._is_used = _state_files.exists(path)
         self._deliveries: dict[PeerId, _Delivery] = {}
-        self._changed = trio.Event()
+        self._wakeup = _wakeups.Wakeup()
 
     def offer_ids(self) -> tuple[str, ...]:
         """Return the original ids in hex of the offers that boards may show."""
@@ -55,7 +56,7 @@ class BoardConsent:
         """Save the consent. Peers are told in the background."""
         self._file.write(offer_ids)
         self._is_used = True
-        self._changed.set()
+        self._wakeup.set()
 
     def origins(self) -> set[str]:
         """Return the origins of the boards that connected peers have reported."""
@@ -63,22 +64,25 @@ class BoardConsent:
 
     async def run(self) -> None:
         """Tell each peer when it connects and when the consent changes, until cancelled."""
-        while True:
-            self._changed = trio.Event()
-            if not self._is_used:
-                await self._changed.wait()
-                continue
-            connected = self._network.connected_since()
-            self._deliveries = {
-                peer: delivery
-                for peer, delivery in self._deliveries.items()
-                if delivery.connected_s == connected.get(peer)
-            }
-            async with trio.open_nursery() as nursery:
-                for peer, connected_s in connected.items():
-                    nursery.start_soon(self._tell_if_due, peer, connected_s)
-            with trio.move_on_after(_POLL_S):
-                await self._changed.wait()
+        while not self._is_used:
+            await self._wakeup.wait()
+        on_peers = _wakeups.network_changes(self._network).on_peers
+        with _subscriptions.subscribed(self._wakeup.set, [on_peers]):
+            while True:
+                await self._tell_all()
+                times_s = (delivery.next_s for delivery in self._deliveries.values())
+                await self._wakeup.wait(min(times_s, default=math.inf))
+
+    async def _tell_all(self) -> None:
+        connected = self._network.connected_since()
+        self._deliveries = {
+            peer: delivery
+            for peer, delivery in self._deliveries.items()
+            if delivery.connected_s == connected.get(peer)
+        }
+        async with trio.open_nursery() as nursery:
+            for peer, connected_s in connected.items():
+                nursery.start_soon(self._tell_if_due, peer, connected_s)
 
     async def _tell_if_due(self, peer: PeerId, connected_s: float) -> None:
         offer_ids, now_s, last = self.offer_ids(), trio.current_time(), self._deliveries.get(peer)
