@@ -94,7 +94,7 @@ release: .venv/.installed ## build packages for Debian, Ubuntu, other Linux and 
 
 # A fixture builds the image, which takes longer than the default timeout for a hung test.
 image: .venv/.installed ## test the container image without a container engine (needs root and debootstrap)
-	@$(BIN)/python -m pytest -s -o faulthandler_timeout=3600 tests/container/container_runs.py
+	@$(BIN)/python -m pytest -s -o hang_timeout=3600 tests/container/container_runs.py
 
 clean: ## remove .venv, build output and caches
 	rm -rf .venv build dist htmlcov .coverage .coverage.* src/passby.egg-info

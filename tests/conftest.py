@@ -19,15 +19,18 @@ from hypothesis.internal.entropy import deterministic_PRNG
 from tests import environment, suites, work_factor
 from tests.examples import load_profile
 from tests.shell import GC_THRESHOLD, run_command, start_node
+from tests.watchdog import Watchdog
 
 _home = pytest.StashKey[Path]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--suite", choices=("core", "extended", "all"), default="all")
+    parser.addoption("--suite", choices=suites.SELECTIONS, default="all")
+    parser.addini("hang_timeout", "seconds after which a test ends the run", "float", 600.0)
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.register(Watchdog(config.getini("hang_timeout")))
     load_profile(os.environ.get("HYPOTHESIS_PROFILE", "ci"))
 
     # The name is short because some systems limit the path of a Unix socket to 104 bytes.
@@ -56,11 +59,15 @@ def pytest_make_collect_report(
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Select the tests of the chosen suite, and start the longest files first."""
-    if (suite := config.getoption("suite")) != "all":
-        others = [item for item in items if suites.suite_of(item) != suite]
-        config.hook.pytest_deselected(items=others)
-        items[:] = [item for item in items if suites.suite_of(item) == suite]
-    items.sort(key=suites.is_long, reverse=True)
+    chosen, selected, others = suites.SELECTIONS[config.getoption("suite")], [], []
+    for item in items:
+        # pytest-trio would run such a test on the real clock.
+        for marker in item.iter_markers("usefixtures"):
+            if not {"autojump_clock", "mock_clock"}.isdisjoint(marker.args):
+                raise pytest.UsageError(f"{item.nodeid}: request the clock as an argument")
+        (selected if suites.suite_of(item) in chosen else others).append(item)
+    config.hook.pytest_deselected(items=others)
+    items[:] = sorted(selected, key=suites.starts_first, reverse=True)
 
 
 def pytest_collection_finish() -> None:

@@ -1,11 +1,21 @@
-"""Divide the tests into the core suite, which `make test` runs, and the extended suite."""
+"""Divide the tests into three suites. See "Suites and markers" in CONTRIBUTING.md."""
 
 from __future__ import annotations
 
 import pytest
 
-_EXTENDED_FOLDERS = ("tests/mixed_versions/", "tests/routers/", "tests/soak/")
-_EXTENDED_MARKERS = {"e2e", "slow", "system"}
+SELECTIONS = {
+    "core": {"core"},
+    "integration": {"integration"},
+    "long": {"long"},
+    "extended": {"integration", "long"},
+    "all": {"core", "integration", "long"},
+}
+"""The suites that each value of `--suite` runs."""
+
+_INTEGRATION_FOLDERS = ("tests/browser/", "tests/mixed_versions/")
+_INTEGRATION_MARKERS = {"e2e", "slow", "system"}
+_LONG_FOLDERS = ("tests/routers/", "tests/soak/")
 
 # These files and folders take a minute or more. If they started last, one core would be idle.
 _LONGEST = (
@@ -17,12 +27,17 @@ _LONGEST = (
 
 
 def suite_of(item: pytest.Item) -> str:
-    """Return "core" or "extended". The `core` marker overrides all other rules."""
-    markers = {marker.name for marker in item.iter_markers()}
-    is_extended = markers & _EXTENDED_MARKERS or item.nodeid.startswith(_EXTENDED_FOLDERS)
-    return "extended" if is_extended and "core" not in markers else "core"
+    """Return "core", "integration" or "long". The closest marker that names a suite decides."""
+    markers = [marker.name for marker in item.iter_markers()]
+    if named := [name for name in markers if name in SELECTIONS["all"]]:
+        return named[0]
+    if item.nodeid.startswith(_LONG_FOLDERS):
+        return "long"
+    if _INTEGRATION_MARKERS.intersection(markers) or item.nodeid.startswith(_INTEGRATION_FOLDERS):
+        return "integration"
+    return "core"
 
 
-def is_long(item: pytest.Item) -> bool:
+def starts_first(item: pytest.Item) -> bool:
     """Return whether the test is in a long-running file, which should be scheduled first."""
     return any(part in item.nodeid.partition("::")[0] for part in _LONGEST)

@@ -5,10 +5,11 @@ A collection is a named set of records in the node's private database, `state.db
 
 from contextlib import closing
 from dataclasses import replace
+from functools import cache
 
 import msgspec
 import pytest
-from hypothesis import find
+from hypothesis import Phase, find, settings
 from hypothesis.strategies import from_type
 from tests.data_formats.sample import SampleNode
 from tests.private_state import damage_table, stored_bytes
@@ -37,6 +38,12 @@ EXAMPLES = {
 """Records for the collections whose types have constraints that Hypothesis cannot see."""
 
 
+@cache
+def example_of(kind):
+    # Shrinking is cheap, but explaining the result takes seconds.
+    return find(from_type(kind), bool, settings=settings(phases=[Phase.generate, Phase.shrink]))
+
+
 @pytest.fixture
 def home(tmp_path, monkeypatch):
     """Return a sample data directory with data in every collection, including a test-only one."""
@@ -47,7 +54,7 @@ def home(tmp_path, monkeypatch):
     for collection in catalogue.user_data():
         if collection not in stored:  # newer than the sample
             kind, path = collection.value_type(), home.path / collection.file_name
-            value = EXAMPLES.get(collection.name) or find(from_type(kind), bool)
+            value = EXAMPLES.get(collection.name) or example_of(kind)
             if collection.key is None:
                 PrivateFile(path, kind, None).write(value)
             else:

@@ -14,7 +14,6 @@ from passby.protocol.discovery_messages import SeenAddress
 OWN = SeenAddress(ip_address("80.200.0.2"), 4411)
 
 
-@pytest.mark.usefixtures("autojump_clock")
 @pytest.mark.parametrize(
     ("peer_of", "ip_of", "allowed"),
     [
@@ -24,7 +23,7 @@ OWN = SeenAddress(ip_address("80.200.0.2"), 4411)
     ],
 )
 async def test_hole_punching_dials_only_a_limited_number_of_unconfirmed_addresses(
-    peer_of: Callable[[int], str], ip_of: Callable[[int], str], allowed: int
+    autojump_clock, peer_of: Callable[[int], str], ip_of: Callable[[int], str], allowed: int
 ) -> None:
     puncher = new_network("node").puncher
     chosen: list[SeenAddress] = []
@@ -36,8 +35,9 @@ async def test_hole_punching_dials_only_a_limited_number_of_unconfirmed_addresse
     assert len(chosen) == allowed
 
 
-@pytest.mark.usefixtures("autojump_clock")
-async def test_hole_punching_targets_only_one_public_ipv6_address_and_limits_the_attempts() -> None:
+async def test_hole_punching_targets_only_one_public_ipv6_address_and_limits_the_attempts(
+    autojump_clock,
+) -> None:
     puncher = new_network("node").puncher
     endpoints = [("::1", 5000), ("fd00::1", 5000), ("2a0e:2::2", 25), ("2a0e:2::2", 4411)]
     claimed = [SeenAddress(ip_address(ip), port) for ip, port in (*endpoints, ("2a0e:3::2", 4411))]

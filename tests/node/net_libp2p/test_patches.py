@@ -80,8 +80,7 @@ async def test_a_cancelled_write_still_finishes_its_frame() -> None:
     assert written == [b"ame"]
 
 
-@pytest.mark.usefixtures("autojump_clock")
-async def test_closing_does_not_wait_for_a_blocked_writer() -> None:
+async def test_closing_does_not_wait_for_a_blocked_writer(autojump_clock) -> None:
     muxer = _muxer()
     line = muxer.secured_conn = AsyncMock()
     await muxer._write_lock.acquire()
@@ -144,8 +143,6 @@ def test_a_dropped_message_is_logged(caplog: pytest.LogCaptureFixture) -> None:
     assert "dropped: full" in caplog.text
 
 
-@pytest.mark.usefixtures("autojump_clock")
-@pytest.mark.slow
 async def _beats_in_a_minute(router: Any) -> int:
     with patch.object(router, "mesh_heartbeat", wraps=router.mesh_heartbeat) as beat:
         await trio.sleep(60)

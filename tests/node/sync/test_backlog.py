@@ -273,8 +273,9 @@ async def test_a_trade_partner_does_not_count_as_synced_while_their_entries_are_
         assert progress.has_synced(since_ms, [ann.author])
 
 
-@pytest.mark.usefixtures("autojump_clock")
-async def test_a_frame_that_arrives_after_its_session_has_closed_leaves_no_backlog(nursery):
+async def test_a_frame_that_arrives_after_its_session_has_closed_leaves_no_backlog(
+    autojump_clock, nursery
+):
     node = SlowNode(nursery)
     incoming = node.session([])
     node.scopes[0].cancel()
