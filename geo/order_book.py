@@ -357,8 +357,8 @@ class Book:
         touched = parts["touched"].view(np.int64)
         book._rest["category"][touched[touched < high]] = _FREE
         metadata = msgspec.msgpack.decode(parts["plain"].tobytes(), type=_SnapshotMetadata)
-        *words, curves, first_ids = metadata
-        book._rebuild_indexes(ids, words, curves)
+        curves, first_ids = metadata[-2:]
+        book._rebuild_indexes(ids, list(metadata[:-2]), curves)
         for slot, first in first_ids.items():
             if 0 <= slot < high and book._rest["category"][slot] != _FREE:
                 book._link_version(slot, first)

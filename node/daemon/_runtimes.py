@@ -19,6 +19,7 @@ from typing import ClassVar
 
 import trio
 
+from passby.node import _wakeups
 from passby.node import installation
 from passby.node._wakeups.clock_jumps import clock_watcher
 from passby.node.daemon.logging_setup import log_to_stderr, set_log_level
@@ -125,10 +126,10 @@ class ThreadRuntime(Runtime):
         self._report_jump: Callable[[int], None] = lambda _skipped_ms: None
 
     def start_tasks(self, nursery: trio.Nursery, stop: StopRequest) -> None:  # noqa: ARG002
-        run_soon, watcher = trio.lowlevel.current_trio_token().run_sync_soon, clock_watcher()
+        token, watcher = trio.lowlevel.current_trio_token(), clock_watcher()
         watcher.checks_itself = False
-        self._report_jump = partial(run_soon, watcher.report)
-        self._request_exit = partial(run_soon, stop.exit)
+        self._report_jump = lambda skipped_ms: token.run_sync_soon(watcher.report, skipped_ms)
+        self._request_exit = partial(token.run_sync_soon, stop.exit)
         if self.is_stopping:
             stop.exit()
 
