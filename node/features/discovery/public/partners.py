@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
+from operator import attrgetter
 from typing import Final
 
 import trio
@@ -78,15 +79,12 @@ class PartnerFinder:
         self._searches: dict[bytes, _Search] = {}
         self._limit = Bucket(SEARCHES_PER_S, SEARCHES_BURST, trio.current_time())
 
-    @property
-    def secrets(self) -> Callable[[], Collection[bytes]]:
-        """The function that returns the secret shared with each partner to search for."""
-        return self._secrets
-
-    @secrets.setter
-    def secrets(self, secrets: Callable[[], Collection[bytes]]) -> None:
+    def _set_secrets(self, secrets: Callable[[], Collection[bytes]]) -> None:
         self._secrets = secrets
         self._wakeup.set()
+
+    secrets = property(attrgetter("_secrets"), _set_secrets)
+    """The function that returns the secret shared with each partner to search for."""
 
     async def run(self) -> None:
         """Search for each missing partner with a backoff, until cancelled."""
@@ -115,7 +113,7 @@ class PartnerFinder:
         current = {
             key: search for key, search in self._searches.items() if search.addresses == addresses
         }
-        keys_at = [partial(partner_key, node.network_id, secret) for secret in self.secrets()]
+        keys_at = [partial(partner_key, node.network_id, secret) for secret in self._secrets()]
         now_ms = node.clock()
         keys = (key_at(now_ms) for key_at in keys_at)
         self._searches = {key: current.get(key) or _Search(addresses) for key in keys}
