@@ -35,10 +35,10 @@ def notify_pipes(folder: Path) -> None:
 async def watch_pipe(path: Path, on_change: Callable[[], None]) -> None:
     """Create a pipe, and call `on_change` at once and after each notification, until cancelled."""
     with ExitStack() as stack:
-        while True:
+        pipe: int | None = None
+        while pipe is None:
             try:
                 pipe = stack.enter_context(_created(path))
-                break
             except OSError:
                 on_change()
                 await trio.sleep(_RETRY_S)
