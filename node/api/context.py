@@ -7,7 +7,9 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from passby.node._wakeups import directories as _directories
 from passby.node.api.route_registration import ApiComponent
+from passby.node.callbacks import Callbacks
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.home.config import Config
@@ -90,6 +92,16 @@ class RunningNode:
         self.spoken.node_formats = Region(self.settings.country, self.settings.measure)
         self.on_settings: list[Callable[[Config], None]] = []
         """Callbacks that receive the new settings after each change."""
+        self._on_files_edited = Callbacks[Callable[[], None]]()
+        """Called when any program has changed config.toml or rules.toml. Never on a guest."""
+
+    async def _report_file_edits(self) -> None:
+        def report() -> None:
+            for callback in self._on_files_edited:
+                callback()
+
+        home = Home(self.home)
+        await _directories.watch_files((home.config_path, home.rules_path), report)
 
     def heed_settings(self) -> None:
         """Reload the settings and apply those that need no restart (see `config.AT_ONCE`)."""

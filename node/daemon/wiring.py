@@ -203,7 +203,9 @@ def make_service(
         offers_max=config.offers_max,
     )
     service.on_settings.append(update_contact_details)
-    service.on_settings.append(service.teller._recheck_quiet)  # noqa: SLF001 - not public
+    recheck_quiet = service.teller._recheck_quiet  # noqa: SLF001 - not public
+    service.on_settings.append(recheck_quiet)
+    service._on_files_edited(recheck_quiet)  # noqa: SLF001 - not public
     return service
 
 

@@ -146,7 +146,7 @@ class Notifier:
         finally:
             self._quiet_wakeups.remove(wakeup)
 
-    def _recheck_quiet(self, _change: Notice | Config) -> None:
+    def _recheck_quiet(self, *_event_arguments: object) -> None:
         for wakeup in self._quiet_wakeups:
             wakeup.set()
 

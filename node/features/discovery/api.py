@@ -9,9 +9,9 @@ passby's own DHT (`dht.py`), and makes first contact through the IPFS DHT (`publ
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from passby.node.callbacks import Callbacks
 from passby.node.feature import NodeFeature, route
@@ -29,11 +29,6 @@ if TYPE_CHECKING:
     from passby.node.features.discovery.public.service import PublicDiscovery
     from passby.node.home.config import Config
     from passby.node.participant import Participant
-
-_CONSENT_CHECK_S: Final = 5
-"""Minimum seconds between reads of config.toml while public discovery runs."""
-_EDIT_S: Final = 1
-"""Seconds that an editor gets to finish writing the file."""
 
 
 class DiscoveryFeature(NodeFeature):
@@ -120,25 +115,16 @@ class DiscoveryFeature(NodeFeature):
 
         That happens after an edit by hand, or a `passby config set` while the node is starting.
         """
-        import trio
+        from passby.node._wakeups import Wakeup
+        from passby.node._wakeups.subscriptions import subscribed
 
-        from passby.node._wakeups.directories import watching
-
-        home = Home(self._service.home)
-        while True:
-            next_s = trio.current_time() + _CONSENT_CHECK_S
-            with ExitStack() as stack:
-                changed = None
-                with suppress(OSError):  # without notifications, the file is polled
-                    changed = stack.enter_context(
-                        watching({home.path, home.config_path.resolve().parent})
-                    )
+        service, edited = self._service, Wakeup()
+        with subscribed(edited.set, [service._on_files_edited]):  # noqa: SLF001 - not public
+            while True:
                 with suppress(ConfigError):  # for example, the file is being edited
-                    if not home.chosen().public_discovery:
-                        self._service.heed_settings()
-                if changed is not None:
-                    await changed()
-            await trio.sleep_until(max(next_s, trio.current_time() + _EDIT_S))
+                    if not Home(service.home).chosen().public_discovery:
+                        service.heed_settings()
+                await edited.wait()
 
     @staticmethod
     def take_part(node: Participant) -> None:

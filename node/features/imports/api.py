@@ -85,6 +85,7 @@ class ImportsFeature(NodeFeature):
         )
         folders._settings_changed = wakeup = _wakeups.Wakeup()  # noqa: SLF001 - not public
         node.on_settings.append(wakeup.set)
+        node._on_files_edited(wakeup.set)  # noqa: SLF001 - not public
         node.tasks["the watched folders"] = folders.run
 
     @route("POST /v1/imports")

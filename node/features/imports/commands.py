@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sys
 import time
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from functools import cache, partial
 from pathlib import Path
 from typing import Any, Final
@@ -24,7 +24,7 @@ from passby.node.features.imports.responses import UndoneImportJson
 from passby.node.home.shell_quoting import shell_path
 from passby.node.parsing.times import from_ms, local_zone, parse_until, parse_window
 from passby.node.parsing.typed_text import escape_undecodable
-from passby.protocol.errors import Exit, LocalError, UsageError
+from passby.protocol.errors import Exit, UsageError
 from passby.protocol.i18n import gettext as _
 
 EXPORT_MAX: Final = 1000
@@ -274,11 +274,7 @@ def watch_command(session: Session, *, words: tuple[str, ...], off: bool, yes: b
     if folder is not None or off:
         from passby.node.features.imports.watched_folder import folder_setting
 
-        value = "none" if off or folder is None else folder_setting(folder)
-        change(session, "stock_folder", value)
-        if session.home.daemon_pid() is not None:
-            with suppress(LocalError):  # a starting or stopping node reads the file at startup
-                admin_endpoints.change_setting(session, key="stock_folder", value=value)
+        change(session, "stock_folder", "none" if off or folder is None else folder_setting(folder))
     watched = session.home.config().stock_folder
     session.out(
         {"folder": watched},

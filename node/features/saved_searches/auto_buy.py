@@ -121,7 +121,8 @@ class AutoBuy:
         self._warned: dict[bytes, int] = {}
         """Recalled or suspicious offers, by id, with the time until which they are skipped."""
         self._wakeup = _wakeups.Wakeup()
-        self._is_guest = node.network.gate.capacity.is_guest
+        self._polls_rules = True
+        """False if the owner calls `look` after each edit of `rules.toml`."""
         wishes.on_saved(self.look)
         wishes.on_fulfilled(lambda _wish, _match: self.look())
         node.messenger.on_heard(self._on_message)
@@ -141,9 +142,8 @@ class AutoBuy:
         while True:
             try:
                 await self._seek_all()
-                # An edit of `rules.toml` raises no event, and can make any saved search buy.
-                # Guests have no access to that file.
-                has_work = bool(self._buying or (self._wishes.held() and not self._is_guest))
+                # An edit of `rules.toml` can make any saved search buy.
+                has_work = bool(self._buying or (self._polls_rules and self._wishes.held()))
             except LocalError as error:
                 log.warning("automatic buying is suspended: %s", error)
                 has_work = True

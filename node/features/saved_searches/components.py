@@ -55,6 +55,8 @@ class WishParts:
             lambda wish, trade: emit(wish_proposed(wish.id, trade.id)),
             _notices=_public_offers.PublicOfferNotices(node, self._notices, self._language),
         )
+        service._on_files_edited(buying.look)  # noqa: SLF001 - not public
+        buying._polls_rules = False  # noqa: SLF001 - same package
         service.tasks["the wishes that buy by themselves"] = buying.run
         service.lots_json.fitted = garage.fitted
         service.lots_json.fitted_by = lambda offer: list(map(model_name, garage.fitted_by(offer)))

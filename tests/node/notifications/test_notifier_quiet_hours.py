@@ -9,6 +9,7 @@ import pytest
 import trio
 from tests.node.features.routes.travellers import now_ms, simulated_test
 
+from passby.node.home.data_directory import Home
 from passby.node.notifications.notice_store import Notice, NoticeStore
 from passby.node.notifications.notifier import NotificationChannel, _quiet_end_ms
 
@@ -43,6 +44,18 @@ async def test_delivery_resumes_when_the_quiet_hours_are_turned_off(driver, sell
     await driver.post("/v1/settings", key="notify_quiet", value="none")
     await trio.sleep(2)
     assert delivered == ["Hello"]
+
+
+@simulated_test
+async def test_delivery_resumes_when_the_quiet_hours_are_removed_by_hand(driver, seller):
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(driver.service.tasks["watching the settings"])
+        delivered = await hold_back(driver, "11:00-20:00")
+        assert delivered == []
+        Home(driver.service.home).change_setting("notify_quiet", "none")
+        await trio.sleep(10)
+        assert delivered == ["Hello"]
+        nursery.cancel_scope.cancel()
 
 
 @simulated_test

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from unittest.mock import patch
 
+import pytest
 import trio
 from tests.node.features.routes.travellers import simulated_test
 
 from passby.node.features.imports.watched_folder import STOCK_LOOK_S, WatchedFolders
+from passby.node.home.data_directory import Home
 
 
 @simulated_test
@@ -30,3 +32,18 @@ async def test_polling_starts_and_stops_with_the_setting(driver, seller, tmp_pat
             await trio.sleep(2 * STOCK_LOOK_S)
             assert await polls_in_a_minute() == 0
             nursery.cancel_scope.cancel()
+
+
+@pytest.mark.slow
+@simulated_test
+async def test_a_folder_that_is_set_by_hand_is_imported(driver, seller, tmp_path):
+    (tmp_path / "stock.csv").write_text("name,price,quantity\nBrake fluid,8 EUR,3\n")
+    async with trio.open_nursery() as nursery:
+        for task in ("the watched folders", "watching the settings"):
+            nursery.start_soon(seller.service.tasks[task])
+        await trio.sleep(60)
+        assert (await seller.get("/v1/status"))["lots_open"] == 0
+        Home(seller.service.home).change_setting("stock_folder", str(tmp_path))
+        await trio.sleep(3 * STOCK_LOOK_S)
+        assert (await seller.get("/v1/status"))["lots_open"] == 1
+        nursery.cancel_scope.cancel()
