@@ -17,6 +17,7 @@ offers that need attention, and `tidy` brings the ledger into line with it.
 from __future__ import annotations
 
 import logging
+import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -66,7 +67,7 @@ from passby.protocol.trade import Trade
 from passby.protocol.units import Unit
 
 PAUSE_CHECK_S: Final = 60
-"""Deprecated and unused."""
+"""Seconds between attempts to update an offer that could not be updated."""
 PAUSED_MAX: Final = 1000
 """Deprecated and unused."""
 REPLACED_MAX: Final = 1000
@@ -440,10 +441,15 @@ class OwnOffers:
         while True:
             try:
                 await self.tidy()
+                # `tidy` skips a pause that is refused, as while the clock seems wrong.
+                must_retry = not self.paused().keys() <= self._withheld.keys()
             except LocalError as error:
                 log.warning("could not update one of your offers; will retry: %s", error)
+                must_retry = True
             times = [*self.paused().values(), *(start for start, _ in self.paused_ahead().values())]
-            await self._due.wait_until(self._node.clock, min(filter(None, times), default=None))
+            next_ms = min(filter(None, times), default=None)
+            retry_s = trio.current_time() + PAUSE_CHECK_S if must_retry else math.inf
+            await self._due.wait_until(self._node.clock, next_ms, retry_s)
 
     async def move_house(self) -> int:
         """Move listings from the node's previous location to its current one, and count them.

@@ -20,7 +20,7 @@ from passby.node._wakeups.clock_jumps import CHECK_EVERY_S
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.rollback_guard import RestoredError
 from passby.node.lab.simulate.memory_network import MemoryWorld
-from passby.node.market.edit_own_listings import OwnOffers
+from passby.node.market.edit_own_listings import PAUSE_CHECK_S, OwnOffers
 from passby.node.market.listing_edit_entries import OwnOfferNotes, listing_of
 from passby.node.market.recurring_offers import Repeat
 from passby.node.participant import Participant
@@ -105,6 +105,18 @@ class Household:
         record = self.node.chains.reader.record(lot)
         assert record is not None
         return record.entry
+
+
+class TickingHousehold(Household):
+    """A household whose wall clock advances with trio's, so that only setting it is a jump."""
+
+    @property
+    def now_ms(self) -> int:
+        return self._offset_ms + round(trio.current_time() * 1000)
+
+    @now_ms.setter
+    def now_ms(self, at_ms: int) -> None:
+        self._offset_ms = at_ms - round(trio.current_time() * 1000)
 
 
 @pytest.fixture
@@ -241,6 +253,27 @@ async def test_a_pause_ends_even_if_the_machine_was_suspended(
         await trio.sleep(2 * CHECK_EVERY_S)
         nursery.cancel_scope.cancel()
     assert ann.shown() == {"Jam": (6, 300)}
+
+
+async def test_a_pause_that_starts_while_signing_is_suspended_is_applied_afterwards(
+    autojump_clock: trio.testing.MockClock,
+) -> None:
+    ann = TickingHousehold(None, MemoryStore())
+    await ann.node.say([ann.node.identity.genesis()])
+    jam = await ann.list()
+    ann.offers._save_scheduled_pauses({jam: (NOW_MS + 5 * DAY_MS, NOW_MS + 14 * DAY_MS)})
+    await ann.node.market._load()
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(ann.offers.run)
+        await trio.sleep(1)
+        ann.now_ms += 6 * DAY_MS  # after so long a suspend, a peer must confirm the time
+        await trio.sleep(2 * CHECK_EVERY_S)
+        assert jam in ann.offers.paused()
+        assert ann.shown() == {"Jam": (6, 300)}
+        ann.node.chains.clock_guard.heard("peer", ann.now_ms)
+        await trio.sleep(PAUSE_CHECK_S)
+        nursery.cancel_scope.cancel()
+    assert ann.shown() == {}
 
 
 async def test_concurrent_changes_are_serialised(ann: Household) -> None:
