@@ -10,6 +10,7 @@ from __future__ import annotations
 import logging
 import math
 from calendar import monthrange
+from collections.abc import Sequence
 from datetime import timedelta, tzinfo
 from pathlib import Path
 from typing import Annotated, Final
@@ -30,6 +31,8 @@ from passby.node.parsing.lot_fields import MOMENTS
 from passby.node.parsing.month_arithmetic import months_in, months_later
 from passby.node.parsing.times import from_ms, local_zone, to_ms
 from passby.node.storage.chains import Chains
+from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 
 REPEATS_MAX: Final = 256
@@ -69,6 +72,16 @@ class RecurringOffers:
         self._clock = clock
         self._wakeup = _wakeups.Wakeup()
         self._retry_s = math.inf
+        chains.on_records(self._on_records)
+
+    def _on_records(self, records: Sequence[Record]) -> None:
+        """Wake `run` if an edit may have changed an offer's expiry, or an offer was closed."""
+        if any(
+            record.entry.author == self._chains.author
+            and record.entry.body.type in (EntryType.OFFER, EntryType.CLOSE)
+            for record in records
+        ):
+            self._wakeup.set()
 
     def held(self) -> dict[bytes, Repeat]:
         """Return the schedule of each recurring offer, by the offer's original ID."""

@@ -6,7 +6,9 @@ from datetime import datetime
 from itertools import pairwise
 
 import pytest
-from tests.node.market.test_edit_own_listings import DAY_MS, Household
+import trio
+import trio.testing
+from tests.node.market.test_edit_own_listings import DAY_MS, Household, TickingHousehold
 
 from passby.ledger.open_lots import said_in
 from passby.ledger.store_sqlite import MemoryStore
@@ -118,3 +120,37 @@ async def test_one_offer_that_fails_to_recur_does_not_block_the_others(ann: Hous
     await ann.node.chains.erase(jam)
     ann.now_ms = end_ms + 1000
     assert await ann.node.recurring_offers.look() == end_ms + 7 * DAY_MS
+
+
+async def test_an_offer_whose_expiry_was_brought_forward_is_relisted_on_time(
+    autojump_clock: trio.testing.MockClock,
+) -> None:
+    ann = TickingHousehold(None, MemoryStore())
+    await ann.node.say([ann.node.identity.genesis()])
+    eggs = await ann.list(name="Eggs", until_ms=ann.now_ms + 20 * DAY_MS)
+    repeats, offers = ann.node.recurring_offers, ann.node.own_offers
+    repeats.start(eggs, WEEK_S)
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(repeats.run)
+        await trio.sleep(1)
+        edited = await offers.change(eggs, {"until_ms": ann.now_ms + 100_000})
+        await trio.sleep(101)
+        nursery.cancel_scope.cancel()
+    assert offers.newest(eggs) != edited
+    assert set(repeats.held()) == {eggs}
+
+
+async def test_the_schedule_of_a_closed_offer_is_removed_before_the_offer_expires(
+    ann: Household, autojump_clock: trio.testing.MockClock
+) -> None:
+    jam, repeats = await ann.list(), ann.node.recurring_offers
+    repeats.start(jam, WEEK_S)
+    record = ann.node.chains.reader.record(jam)
+    assert record is not None
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(repeats.run)
+        await trio.sleep(0.1)
+        await close(ann.node.chains, record)
+        await trio.sleep(0.1)
+        nursery.cancel_scope.cancel()
+    assert not repeats.held()
