@@ -39,8 +39,12 @@ from passby.protocol.errors import LocalError, RemoteError
 _LEAVE_WITHIN_S: Final = 1.0
 _SEARCH_PAUSE_S: Final = 0.5
 """Minimum seconds between checks for new servers, which connect in bursts."""
-_CANDIDATES_AGAIN_S: Final = 10
-"""Seconds between checks for a server that may be tried, while more are needed and none is."""
+_CANDIDATES_AGAIN_FIRST_S: Final = 0.5
+"""Initial pause in seconds between checks for a server to try, while there is none. It doubles.
+
+A server becomes a candidate with its first DHT response, which follows its connection unreported.
+"""
+_CANDIDATES_AGAIN_MAX_S: Final = 10
 _SEARCH_SERVERS_MAX: Final = 16
 """Maximum number of servers tried in one search for relays."""
 _SEARCH_DIALS_AT_ONCE: Final = 4
@@ -267,20 +271,23 @@ class PublicReachability:
     # --- finding relays ------------------------------------------------------------------
 
     async def _keep_searching(self) -> None:
+        recheck = Backoff(_CANDIDATES_AGAIN_FIRST_S, _CANDIDATES_AGAIN_MAX_S)
         while True:
             if not self._is_short_of_servers():
                 self._searched.set()
             elif self._search_pause.is_over(trio.current_time()):
                 await self._search()
-            await self._search_due.wait(self._next_search_s())
+            recheck.extend(trio.current_time())
+            if await self._search_due.wait(self._next_search_s(recheck.until_s)):
+                recheck.reset()
             await trio.sleep(_SEARCH_PAUSE_S)
 
-    def _next_search_s(self) -> float:
+    def _next_search_s(self, recheck_s: float) -> float:
         if not self._is_short_of_servers():
             return math.inf
         now_s = trio.current_time()
         if self._search_pause.is_over(now_s):
-            return now_s + _CANDIDATES_AGAIN_S
+            return min(recheck_s, self._server_pauses._next_end_s(now_s))
         return self._search_pause.until_s
 
     def _is_short_of_servers(self) -> bool:

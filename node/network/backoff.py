@@ -1,7 +1,8 @@
-"""Exponential backoff for work that is polled. Times are passed in, in seconds."""
+"""Exponential backoff for work that is retried. Times are passed in, in seconds."""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Hashable
 from typing import Generic, TypeVar
 
@@ -56,6 +57,11 @@ class Backoffs(Generic[_Key]):
 
     def is_over(self, key: _Key, now_s: float) -> bool:
         return key not in self._backoffs or self._backoffs[key].is_over(now_s)
+
+    def _next_end_s(self, now_s: float) -> float:
+        """Return when the next of the current pauses ends, or infinity if there is none."""
+        ends_s = (backoff.until_s for backoff in self._backoffs.values())
+        return min((end_s for end_s in ends_s if end_s > now_s), default=math.inf)
 
     def reset(self, key: _Key) -> None:
         self._backoffs.pop(key, None)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from ipaddress import ip_address
 from types import SimpleNamespace
 
+import pytest
 import trio
 
 from passby.node.callbacks import Callbacks
@@ -15,6 +16,7 @@ from passby.node.net_libp2p.relay import HOP
 from passby.node.network.connection_gate import Gate
 from passby.node.network.observations import ExternalAddress
 from passby.node.network.reachability import Reachability
+from passby.protocol.errors import Code, LocalError, RemoteError
 
 OWN = "/ip4/90.1.0.2/tcp/4411"
 SERVERS = [f"/ip4/80.{number}.0.2/tcp/4001/p2p/server{number}" for number in range(20)]
@@ -46,6 +48,10 @@ class BusyServers:
 
     async def _do_nothing(self, _peer: str) -> None:
         await trio.lowlevel.checkpoint()
+
+    async def open_stream(self, _peer: str, _protocol: str) -> None:
+        await trio.lowlevel.checkpoint()
+        raise RemoteError(Code.GONE, "busy", penalty=0)
 
     def handle(self, _protocol: str, _handler: object) -> None:
         pass
@@ -91,3 +97,38 @@ async def test_servers_that_drop_idle_connections_cause_few_autonat_requests(
         assert source.addresses() == [f"{OWN}/p2p/own"]
         nursery.cancel_scope.cancel()
     assert 4 < len(requests) <= 5 * 4
+
+
+async def test_a_server_that_responds_a_while_after_connecting_is_asked_soon(autojump_clock):
+    responsive: list[str] = []
+    async with trio.open_nursery() as nursery:
+        network = BusyServers(nursery)
+        network.ask_relay = _refusing_relay(asked_s := [])
+        source = PublicReachability(network, Reachability(network), lambda: responsive)
+        nursery.start_soon(source.run)
+        await trio.sleep(1)
+        responsive.append(SERVERS[0])
+        await trio.sleep(2)
+        nursery.cancel_scope.cancel()
+    assert asked_s
+
+
+async def test_a_relay_that_refused_is_asked_again_when_its_pause_ends(autojump_clock):
+    async with trio.open_nursery() as nursery:
+        network = BusyServers(nursery)
+        network.ask_relay = _refusing_relay(asked_s := [])
+        nursery.start_soon(
+            PublicReachability(network, Reachability(network), lambda: SERVERS[:1]).run
+        )
+        await trio.sleep(40)
+        nursery.cancel_scope.cancel()
+    assert asked_s == pytest.approx([0, 10, 30], abs=1.1)
+
+
+def _refusing_relay(asked_s: list[float]):
+    async def ask_relay(_address: str) -> None:
+        asked_s.append(trio.current_time())
+        await trio.lowlevel.checkpoint()
+        raise LocalError("no reservation")
+
+    return ask_relay
