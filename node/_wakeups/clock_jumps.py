@@ -43,7 +43,7 @@ class JumpDetector:
         if abs(jump_ms) < _JUMP_MIN_MS:
             return paused_ms
         self._offset_ms = offset_ms
-        return jump_ms + paused_ms or jump_ms
+        return (jump_ms + paused_ms) or jump_ms  # a jump is reported even if a pause offsets it
 
     def _current_offset_ms(self) -> int:
         return self._clock() - round(self._monotonic() * 1000)

@@ -13,7 +13,7 @@ class NetworkChanges:
 
     def __init__(self) -> None:
         self.on_peers = Callbacks[Callable[[], None]]()
-        """A peer has connected or disconnected, or its connections have changed."""
+        """A peer has connected or disconnected, or has opened another connection."""
         self.on_identified = Callbacks[Callable[[], None]]()
         """A peer has proved its device key, or the user's trust in a device has changed."""
         self.on_addresses = Callbacks[Callable[[], None]]()

@@ -30,7 +30,7 @@ from passby.node.net_libp2p.peer_classifier import AddressPolicy, PeerClassifier
 from passby.node.network.interface import PeerId
 
 REVIEW_EVERY_S: Final = 5
-"""Minimum seconds between checks for expired infrastructure links."""
+"""Minimum seconds between timed checks for expired infrastructure links."""
 
 _log = logging.getLogger("passby.net")
 _CACHED_MAX: Final = 2048
