@@ -21,6 +21,7 @@ from tests.mixed_versions.old_release_node import CANCELLED_FINDING, MISSING_ENT
 from tests.mixed_versions.releases import Release
 
 from passby.ledger.audit import audit
+from passby.node._wakeups import NetworkChanges
 from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.lab.simulate.node_cluster import SimulatedCluster, simulate
 from passby.node.trade import handover
@@ -118,8 +119,9 @@ def test_old_and_new_nodes_do_not_penalise_each_other_during_an_hour_of_new_feat
 async def an_hour(dice: random.Random) -> None:
     world = MemoryWorld(1)
     today = SimulatedCluster(world, dice, 2)
-    # The shared network is the current version's, and needs a gate with an `on_opened` callback.
-    gate = type("Gate", (old_module("node.gate").Gate,), {"on_opened": lambda _self, _tell: None})
+    # The shared network is the current version's, and needs a gate with two more attributes.
+    added = {"on_opened": lambda _self, _tell: None, "_changes": NetworkChanges()}
+    gate = type("Gate", (old_module("node.gate").Gate,), added)
     before = SimpleNamespace(
         world=SimpleNamespace(node=lambda name: world.node(name, gate())),
         dice=dice,

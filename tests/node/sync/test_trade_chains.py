@@ -307,3 +307,15 @@ async def test_a_distant_seller_stays_in_the_sync_scope_for_a_month_after_a_requ
     lane.pass_time(30 * DAY_MS, ben)
     await ben.list()
     await eventually(lambda: not scope_authors(ben))
+
+
+async def test_a_new_peer_is_not_told_of_a_seller_whose_time_in_the_scope_has_ended(lane):
+    ann, ben = await distant_pair(lane)
+    trade = await propose(ben, ann)
+    lane.pass_time(10 * DAY_MS, ann, ben)
+    await ben.restart()
+    await ben.wait_for_trade(trade.id, TradeState.LAPSED)
+    await eventually(lambda: scope_authors(ben) == {ann.author})
+    lane.pass_time(30 * DAY_MS, ben)
+    await ben.join(await lane.open("cem"))
+    assert not scope_authors(ben)

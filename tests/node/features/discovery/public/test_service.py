@@ -16,6 +16,7 @@ from tests.node.features.discovery.public.simulated_dht import (
 )
 
 from passby.geo.cells import cell_at, ring, topic_cell, topics_around
+from passby.node._wakeups import network_changes
 from passby.node.features.discovery.public.connections import IDLE_MAX
 from passby.node.features.discovery.public.dialler import DIALS_BURST, DIALS_PER_S
 from passby.node.features.discovery.public.service import EXTRA_ROUNDS_BURST
@@ -177,6 +178,7 @@ async def test_a_missing_neighbour_in_another_area_is_found_by_its_peer_id(autoj
         await trio.sleep(20)
         assert not ann.neighbours
         ann.missed = [ben.peer_id]
+        network_changes(ann).peers_changed()
         await trio.sleep(10)
         assert list(ann.neighbours) == [ben.peer_id]
 
