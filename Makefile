@@ -2,7 +2,7 @@
 # ARGS="..." is passed to passby and T="..." to pytest.
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo test test-all test-deps browser firefox quick fuzz api-fuzz api-client check format bench cover interop package release image clean FORCE
+.PHONY: help install demo test test-long test-all test-deps browser firefox quick fuzz api-fuzz api-client check format bench cover interop package release image clean FORCE
 
 ARGS ?=
 T ?=
@@ -32,19 +32,22 @@ install: .venv/.installed ## create .venv with passby and the development tools
 demo: .venv/.installed ## play the founding story and the audit on local nodes; ARGS="--exit" stops afterwards
 	@$(BIN)/passby dev demo $(if $(filter --data% --track%,$(ARGS)),,--story-only) $(ARGS)
 
-# Many tests wait for other processes, so two cores need more than two workers.
+# Some tests wait for sockets or the disk, so two cores need a third worker.
 test: .venv/.installed ## run the core tests; T="tests/ledger -k fork" selects any tests instead
-	@$(PYTEST) $(or $(T),--suite core -n 4 $(BY_FILE))
+	@$(PYTEST) $(or $(T),--suite core -n 3 $(BY_FILE))
 
-test-all: .venv/.installed ## run the core and extended tests; SUITE=extended omits the core
+test-long: ## run the tests that CI leaves out, including those in the browser
+	@$(MAKE) --no-print-directory --keep-going test-all browser SUITE=long
+
+test-all: .venv/.installed ## run all three suites, except in the browser; SUITE=integration selects one
 	@sh scripts/test-deps.sh --check
 	@$(PYTEST) --durations=20 --suite $(SUITE) -n 5 $(BY_FILE) $(T)
 
 test-deps: ## install system packages for the optional tests (needs root; enables no service)
 	@sh scripts/test-deps.sh
 
-browser: .venv/.installed ## test the web app in Chromium (see test-deps)
-	@sh scripts/browser.sh $(T)
+browser: .venv/.installed ## test the web app in Chromium (see test-deps); SUITE=integration selects CI's part
+	@SUITE=$(SUITE) sh scripts/browser.sh $(T)
 
 firefox: .venv/.installed ## run one guest journey in the system's Firefox
 	@$(BIN)/python -m pytest tests/browser/firefox_guest.py

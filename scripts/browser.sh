@@ -1,7 +1,8 @@
 #!/bin/sh
 # Run the web app's tests in the system's Chromium. Called by `make browser`.
 #
-# Installs Playwright into .venv, but no system packages. Arguments are passed to pytest.
+# Installs Playwright into .venv, but no system packages. Arguments are passed to pytest, and
+# SUITE selects a suite.
 set -eu
 cd "$(dirname "$0")/.."
 python=.venv/bin/python
@@ -16,4 +17,4 @@ if ! $python -c 'import axe_playwright_python, playwright' 2>/dev/null; then
     $python scripts/dependencies.py browser
 fi
 [ $# -gt 0 ] || set -- tests/browser/browser_*.py
-exec $python -m pytest -n 3 --dist loadfile --no-loadscope-reorder "$@"
+exec $python -m pytest --suite "${SUITE:-all}" -n 3 --dist loadfile --no-loadscope-reorder "$@"

@@ -80,6 +80,7 @@ async def test_loading_an_order_book_snapshot_from_before_a_block_does_not_resto
     assert not ann.has_lot(lot)
 
 
+@pytest.mark.slow
 async def test_a_blocked_persons_new_device_is_blocked_from_its_first_entry(
     lane: Street,
 ) -> None:

@@ -24,6 +24,7 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
+@pytest.mark.slow
 async def test_a_carrier_that_vanishes_with_the_goods_is_the_only_party_liable(
     lane: Street,
 ) -> None:

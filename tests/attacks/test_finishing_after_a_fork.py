@@ -65,6 +65,7 @@ async def agreed() -> AsyncIterator[tuple[Household, Household, Household, bytes
         yield anna, bo, cleo, trade
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("liar", ["lister", "taker"])
 async def test_a_trade_confirmed_before_the_fork_is_finished_and_its_later_steps_are_marked(
     liar: str, request: pytest.FixtureRequest
@@ -107,6 +108,7 @@ async def test_a_trade_confirmed_before_the_fork_is_finished_and_its_later_steps
         )
 
 
+@pytest.mark.slow
 async def test_a_private_purchase_is_finished_after_the_buyers_device_forks() -> None:
     async with agreed() as (anna, bo, cleo, trade):
         await write_second_entry(bo, anna, cleo)
@@ -126,6 +128,7 @@ async def test_a_private_purchase_is_finished_after_the_buyers_device_forks() ->
             assert not (await house.wait_for_trade(trade, TradeState.SETTLED)).faults
 
 
+@pytest.mark.slow
 async def test_a_seller_whose_chain_forked_can_still_release_the_stock_of_an_expired_trade() -> (
     None
 ):

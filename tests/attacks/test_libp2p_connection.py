@@ -161,6 +161,7 @@ async def test_redials_leak_no_connection_state() -> None:
         await eventually(lambda: not here.victim._swarm._shaking)
 
 
+@pytest.mark.slow
 async def test_a_peer_can_be_redialled_after_closing_its_connection_timed_out(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

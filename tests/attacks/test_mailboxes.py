@@ -145,6 +145,7 @@ async def test_a_mailbox_cannot_reuse_a_users_signature_to_fetch_mail_from_anoth
         await read_framed(stream, 4096)
 
 
+@pytest.mark.slow
 async def test_strangers_share_one_small_quota_and_a_vouched_sender_has_its_own(
     lane: Street,
 ) -> None:

@@ -126,6 +126,7 @@ async def test_proofs_about_unknown_authors_are_ignored(tmp_path: Path) -> None:
         assert here.ann.participant.chains.reader.frozen() == {}
 
 
+@pytest.mark.slow
 async def test_a_fork_proof_goes_from_node_to_node_over_real_streams(tmp_path: Path) -> None:
     one, other = carl()
     async with attack_network(tmp_path) as here:
@@ -146,6 +147,7 @@ async def test_a_fork_proof_goes_from_node_to_node_over_real_streams(tmp_path: P
         assert here.score == 0
 
 
+@pytest.mark.slow
 async def test_a_proof_of_conflicting_checkpoints_freezes_their_author_on_both_honest_nodes(
     tmp_path: Path,
 ) -> None:

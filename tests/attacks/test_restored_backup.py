@@ -252,6 +252,7 @@ async def test_a_ledger_that_is_older_than_its_rollback_guard_refuses_to_append(
 
 
 # --- recovery from peers ---------------------------------------------------------------------
+@pytest.mark.slow
 @pytest.mark.parametrize("lost", ["some", "all"])
 async def test_a_node_that_lost_its_own_entries_appends_again_after_fetching_them_from_a_peer(
     tmp_path: Path, lost: str
@@ -303,6 +304,7 @@ async def roll_back(anna: Household, tmp_path: Path, *others: Household) -> list
     return after
 
 
+@pytest.mark.slow
 async def test_a_rolled_back_node_refetches_its_own_entries_from_a_peer_instead_of_forking(
     tmp_path: Path,
 ) -> None:
@@ -412,6 +414,7 @@ async def test_reconnecting_does_not_extend_a_peers_time_to_deliver_announced_en
             assert trio.current_time() - begun_s > OWN_HEAD_GIVEN_WITHIN_S
 
 
+@pytest.mark.slow
 async def test_successive_sybils_block_appends_no_longer_than_a_single_one(
     autojump_clock: MockClock,
 ) -> None:

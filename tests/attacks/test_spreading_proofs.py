@@ -81,6 +81,7 @@ def evidence(villager: SimulatedNode, author: bytes) -> Evidence:
     return found
 
 
+@pytest.mark.slow
 def test_a_fork_shown_to_two_buyers_is_proven_to_all_nodes() -> None:
     begun = genesis(MALLORY, EPOCH_MS)
     one, other = (offer(MALLORY, begun, EPOCH_MS, name) for name in ("a bike", "the bike"))
@@ -163,6 +164,7 @@ def test_a_stock_rule_violation_seen_by_one_node_is_proven_to_all_nodes(
     run_on_line_topology(scenario)
 
 
+@pytest.mark.slow
 def test_offline_nodes_and_new_nodes_get_the_fork_proof_when_they_connect() -> None:
     mallory = Author("mallory")
     mallory.genesis()

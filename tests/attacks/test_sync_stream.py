@@ -45,6 +45,7 @@ async def test_garbage_bytes_penalise_only_their_sender(tmp_path: Path) -> None:
         await here.mallory.is_cut_off()
 
 
+@pytest.mark.slow
 async def test_an_endless_stream_is_closed_and_not_buffered(tmp_path: Path) -> None:
     async with attack_network(tmp_path) as here:
         before = peak_rss()
@@ -60,6 +61,7 @@ async def test_an_endless_stream_is_closed_and_not_buffered(tmp_path: Path) -> N
         assert peak_rss() - before < 64 * MIB
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [99, FrameKind.LISTED, FrameKind.CREDIT])
 async def test_a_flood_of_tiny_messages_closes_the_stream(tmp_path: Path, kind: int) -> None:
     async with attack_network(tmp_path) as here:
@@ -132,6 +134,7 @@ async def test_peers_that_announce_heads_but_never_send_them_block_nobody(
             await eventually(lambda: ann.has_lot(lot))
 
 
+@pytest.mark.slow
 async def test_unrequested_entries_are_not_stored(tmp_path: Path) -> None:
     async with attack_network(tmp_path) as here:
         record = genesis(FORGER, machine_clock())
@@ -141,6 +144,7 @@ async def test_unrequested_entries_are_not_stored(tmp_path: Path) -> None:
         assert here.holds(FORGER.public) == 0
 
 
+@pytest.mark.slow
 async def test_a_peer_that_serves_a_corrupt_long_chain_is_disconnected_after_its_first_frame(
     tmp_path: Path,
 ) -> None:
@@ -190,6 +194,7 @@ async def test_a_genesis_with_a_small_order_key_is_rejected(tmp_path: Path) -> N
         assert here.holds(SMALL_ORDER) == 0
 
 
+@pytest.mark.slow
 async def test_a_peer_that_keeps_violating_the_protocol_is_disconnected(tmp_path: Path) -> None:
     async with attack_network(tmp_path) as here:
         with trio.fail_after(60):
@@ -200,6 +205,7 @@ async def test_a_peer_that_keeps_violating_the_protocol_is_disconnected(tmp_path
         await eventually(lambda: peer not in here.ann.network.peers())
 
 
+@pytest.mark.slow
 async def test_one_peer_with_a_false_clock_does_not_stop_a_node_from_signing(
     tmp_path: Path,
 ) -> None:

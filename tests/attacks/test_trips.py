@@ -52,6 +52,7 @@ def identifiers_of(who: Household) -> Iterator[bytes]:
         yield address.partition("/p2p/")[0].encode()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("maker", MAKERS)
 async def test_an_anonymous_devices_traffic_contains_nothing_that_identifies_its_owner(
     maker: type[NetworkFactory],

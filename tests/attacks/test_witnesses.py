@@ -63,6 +63,7 @@ async def twin(lane: Street, liar: Household) -> Household:
 # --- a seller with a forked chain --------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_a_seller_who_forks_in_a_partition_cannot_sell_twice_to_buyers_who_need_a_quorum(
     lane: Street,
 ) -> None:

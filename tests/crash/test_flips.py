@@ -24,6 +24,7 @@ def test_a_ledger_damaged_at_a_random_place_is_repaired_from_a_peer(case: Case, 
     check(case, seed)
 
 
+@pytest.mark.slow
 def test_repairing_a_healthy_ledger_changes_nothing(case: Case) -> None:
     path = case.killed("sound")
     mended = mend(path)

@@ -98,7 +98,6 @@ def add_data(node: SampleNode) -> None:
 
 
 @pytest.mark.e2e
-@pytest.mark.core
 def test_a_format_3_data_directory_loads_without_loss_accepts_writes_and_passes_the_audit(
     recorded: Any, tmp_path: Path
 ) -> None:
@@ -113,7 +112,6 @@ def test_a_format_3_data_directory_loads_without_loss_accepts_writes_and_passes_
 
 
 @pytest.mark.e2e
-@pytest.mark.core
 def test_a_format_3_backup_restores_the_same_data_and_accepts_writes(
     recorded: Any, tmp_path: Path
 ) -> None:

@@ -97,6 +97,7 @@ def edited(case: bytes, edits: list[Edit]) -> bytes:
     return case
 
 
+@pytest.mark.slow
 @each_target
 @given(st.data(), EDITS)
 def test_mutated_bytes_are_refused_or_parsed(

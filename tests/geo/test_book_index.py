@@ -47,6 +47,7 @@ def test_listings_that_are_too_expensive_or_in_another_unit_are_filtered_out() -
         assert not kept(offer(unit=unit), request(unit=Unit.GRAM))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("side", Side)
 @given(data=st.data())
 def test_prefilter_values_are_the_same_from_raw_order_book_rows_as_from_listing_objects(

@@ -265,6 +265,7 @@ def test_the_full_audit_reports_any_flipped_bit_as_corruption_and_not_as_misbeha
         assert not texts(report, Severity.PROVEN), at
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seq", [2, 4])
 def test_the_default_audit_detects_every_flipped_bit_except_in_the_signatures_that_it_skips(
     seq: int,

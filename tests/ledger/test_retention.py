@@ -277,6 +277,7 @@ def test_the_audit_trusts_pruned_history_only_if_its_checkpoint_satisfies_the_wi
     assert run_audit(store).exit_code is AuditExit.CLEAN
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "exit_code"),
     [

@@ -210,6 +210,7 @@ def test_a_session_sends_nothing_but_its_hello_until_the_peers_hello_arrives() -
     assert b"".join(node.pieces()) == encode_message(Hello(NETWORK))
 
 
+@pytest.mark.slow
 @given(st.integers(0, 2**32))
 def test_sync_gives_the_same_result_however_the_byte_stream_is_split(seed: int) -> None:
     dice = random.Random(seed)
@@ -610,6 +611,7 @@ def test_records_in_flight_are_still_received_after_the_session_starts_to_close(
     assert right.session.is_over
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.integers(0, 1), st.integers(0, 3), st.integers(1, 5)), max_size=20))
 def test_honest_nodes_converge_while_chains_grow(steps: list[tuple[int, int, int]]) -> None:
     nodes = Node(follow=True), Node(follow=False)

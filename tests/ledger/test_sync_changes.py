@@ -262,6 +262,7 @@ def test_resuming_from_an_unknown_change_number_announces_all_chain_heads() -> N
     assert left.named == len(KEYS)
 
 
+@pytest.mark.slow
 @given(st.integers(0, 2**32))
 def test_no_change_is_missed_across_random_disconnects(seed: int) -> None:
     dice = random.Random(seed)
@@ -289,6 +290,7 @@ def test_no_change_is_missed_across_random_disconnects(seed: int) -> None:
     assert agree(left, right)
 
 
+@pytest.mark.slow
 def test_resuming_with_100_new_chains_among_10000_costs_one_round_trip_and_under_8_kib() -> None:
     left, right = Side(b"l" * 16), Side(b"r" * 16)
     for number in range(10_000):

@@ -212,6 +212,7 @@ def test_unknown_messages_are_ignored_up_to_the_flood_limit() -> None:
     assert refusal_code(session, hint) is Code.FLOOD
 
 
+@pytest.mark.slow
 def test_the_number_of_remembered_peer_heads_is_bounded() -> None:
     session = open_session()
     for start in range(0, PEER_HEADS_MAX + 4096, 4096):

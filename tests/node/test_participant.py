@@ -265,6 +265,7 @@ async def test_a_seller_can_release_a_reservation_that_the_buyer_has_not_confirm
     assert ann.remaining(lot) == 946
 
 
+@pytest.mark.slow
 async def test_an_unconfirmed_reservation_is_released_automatically(
     lane: Street, monkeypatch
 ) -> None:
@@ -290,6 +291,7 @@ async def test_an_uncollected_reservation_is_released_automatically(lane: Street
     assert not ben.participant.trading.trade_service.trade(trade).faults
 
 
+@pytest.mark.slow
 async def test_a_reservation_made_after_the_deadline_is_released(lane: Street) -> None:
     ann, ben = await lane.start_connected("ann", "ben")
     lot, trade = await proposed(ann, ben)

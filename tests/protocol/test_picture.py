@@ -65,6 +65,7 @@ def test_stripping_a_photo_removes_metadata_and_keeps_the_pixels() -> None:
     assert shown.tobytes() == original.tobytes()
 
 
+@pytest.mark.slow
 @given(st.integers(0, len(PLAIN) - 1), st.integers(1, 255))
 def test_an_altered_photo_fails_its_hash_check(at: int, change: int) -> None:
     large = jpeg(PHOTO.resize((900, 600)))

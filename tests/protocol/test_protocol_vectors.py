@@ -89,6 +89,7 @@ def invalid(name: str) -> list[dict[str, Any]]:
     return [case for case in read(name) if "reject" in case]
 
 
+@pytest.mark.slow
 def test_regenerating_the_vectors_gives_identical_files() -> None:
     made = {name: text(content) for name, content in build().items()}
     kept = {path.stem: path.read_text(encoding="ascii") for path in FOLDER.glob("*.json")}

@@ -394,6 +394,7 @@ def test_a_cancellation_is_never_attributed_to_an_honest_party_that_did_not_canc
             assert other.party.public not in marked or other.called_off or not other.honest
 
 
+@pytest.mark.slow
 @given(seeds)
 @settings(max_examples=examples(40))
 def test_adding_entries_in_random_order_never_accuses_an_honest_party_or_retracts_a_fault(
@@ -442,6 +443,7 @@ def test_a_cheater_who_forks_cannot_frame_an_honest_party_or_leave_its_stock_res
             assert len([*leg.releases, *leg.handovers]) == 1, (seed, number)
 
 
+@pytest.mark.slow
 @given(seeds)
 @settings(max_examples=examples(50))
 def test_the_entries_of_a_random_history_give_the_same_trade_state_in_any_order(seed: int) -> None:

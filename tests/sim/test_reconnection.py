@@ -159,6 +159,7 @@ async def test_a_past_peer_that_drops_each_connection_is_dialled_less_and_less_o
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 async def test_two_peers_that_both_moved_reconnect_through_a_mutual_peer_weeks_later(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
@@ -255,6 +256,7 @@ async def test_waking_from_sleep_resets_the_reconnection_backoff(
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 async def test_reconnections_to_a_popular_peer_are_spread_over_time(
     autojump_clock: trio.testing.MockClock,
 ) -> None:

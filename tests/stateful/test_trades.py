@@ -592,6 +592,7 @@ def test_a_trade_abandoned_at_any_step_still_terminates_and_conserves_stock(
     trades.teardown()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shape", sorted({*SHAPES}))
 def test_every_kind_of_trade_can_be_settled(shape: str) -> None:
     trades = Trades()

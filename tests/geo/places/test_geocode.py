@@ -110,6 +110,7 @@ def test_a_town_is_found_when_the_query_also_has_a_postcode_a_country_or_an_unkn
     assert found.note == note
 
 
+@pytest.mark.slow
 def test_an_unknown_district_does_not_resolve_to_a_village_of_the_same_name() -> None:
     with pytest.raises(UsageError, match="Could not find a place"):
         find_place("Plagwitz", BERLIN)
@@ -154,6 +155,7 @@ def test_an_ambiguous_place_name_raises_an_error_whose_suggestions_each_resolve(
     assert apart_km(one.at, other.at) > 20
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", ["", "x", "?!", "Hintertupfingen", "Ыыыыы", "a\tb\nc", "-", ","])
 def test_an_unknown_place_is_refused_with_a_hint(text: str) -> None:
     with pytest.raises(UsageError, match="Could not find a place") as refused:
@@ -252,6 +254,7 @@ def test_a_district_is_found_by_its_town_and_short_name(text: str, home: Point |
     assert find_place(text, home).name == "Chorlton cum Hardy"
 
 
+@pytest.mark.slow
 def test_the_error_for_an_unknown_district_of_an_ambiguous_town_mentions_the_district() -> None:
     with pytest.raises(AmbiguousPlaceError, match=r"find the district.*postcode"):
         find_place("Springfield, Xqzzyton", None)

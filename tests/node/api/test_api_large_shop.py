@@ -36,6 +36,7 @@ async def test_holiday_mode_pauses_1200_offers_and_preserves_their_minimum_price
         assert all(map(node.trading.lowest_prices.of, lots))
 
 
+@pytest.mark.slow
 async def test_listing_names_are_reclassified_only_if_the_lexicon_or_saved_index_changed(
     home, monkeypatch
 ):

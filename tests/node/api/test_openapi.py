@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final
 
+import pytest
 from tests.node.api.schema_check import Schema, components, operations
 
 from passby.node.api.openapi import openapi_document
@@ -51,6 +52,7 @@ def is_untyped(schema: Any) -> bool:
     return is_bare or any(map(is_untyped, nested))
 
 
+@pytest.mark.slow
 def test_no_parameter_or_response_is_untyped() -> None:
     untyped = {name for name, schema in places() if is_untyped(schema)}
     assert not untyped - FREE_FORM, "\n".join(sorted(untyped - FREE_FORM))

@@ -55,6 +55,7 @@ def test_every_command_has_exactly_one_documented_path() -> None:
     assert sorted(leaves) == sorted([*expected, "completion"])
 
 
+@pytest.mark.slow
 def test_help_is_shown_under_the_documented_path_however_it_is_requested(capsys: Capture) -> None:
     for path, command in TREE.items():
         code, shown, _ = expected = output(capsys, *path, "--help")
@@ -98,6 +99,7 @@ def test_hints_replace_command_aliases_with_the_documented_names(line: str, expe
     assert documented(expected) == expected
 
 
+@pytest.mark.slow
 def test_no_sample_sentence_is_mistaken_for_a_documented_subcommand() -> None:
     files = [*ROOT.glob("scripts/reader/sentences/*.txt"), ROOT / "tests/node/cli/intents.txt"]
     text = "\n".join(file.read_text(encoding="utf-8") for file in files)

@@ -248,7 +248,6 @@ def test_an_invalid_invite_is_refused(daemon: Daemon) -> None:
     assert (code, message) == (Exit.USAGE, "This invite link is incomplete or invalid.")
 
 
-@pytest.mark.core
 def test_kill_9_loses_nothing_that_was_acknowledged(daemon: Daemon) -> None:
     lots: list[str] = []
     for _ in range(2):

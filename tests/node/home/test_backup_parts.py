@@ -67,6 +67,7 @@ def restored(home, backup):
     return Backup.open(backup.seal(), root).restore(home.path.with_name("new"), root, 1)[0]
 
 
+@pytest.mark.slow
 def test_a_backup_restores_all_user_data_collections_and_no_others(home):
     before, new = _state_files.export(home.path), restored(home, Backup.of(home, (), 1))
     assert _state_files.export(new.path) == {

@@ -19,6 +19,7 @@ def places(tmp_path: Path) -> OwnPlaces:
     return OwnPlaces(tmp_path / "places.json", cell_at(52.38, 4.64))
 
 
+@pytest.mark.slow
 def test_a_saved_name_resolves_to_its_place_until_it_is_removed(places: OwnPlaces) -> None:
     with pytest.raises(UnnamedPlaceError, match="Where is the school"):
         places.find("the school")

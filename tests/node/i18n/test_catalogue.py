@@ -95,6 +95,7 @@ def test_every_message_has_a_german_translation_with_the_same_placeholders() -> 
     assert not faults
 
 
+@pytest.mark.slow
 def test_the_compiled_catalogue_matches_its_source() -> None:
     assert GERMAN.with_suffix(".mo").read_bytes() == texts.mo_bytes(texts.read(GERMAN))
 

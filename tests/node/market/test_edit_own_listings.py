@@ -190,6 +190,7 @@ async def test_a_fully_reserved_offer_cannot_be_edited(ann: Household) -> None:
         await ann.offers.change(jam, {"name": "Plum jam"})
 
 
+@pytest.mark.slow
 async def test_the_ledger_reads_needed_to_pause_an_offer_do_not_grow_with_the_paused_count(
     ann: Household, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -43,12 +43,14 @@ async def outcomes(table: str) -> dict[str, Outcome]:
     return results
 
 
+@pytest.mark.slow
 async def test_synonyms_and_typos_find_their_listings_and_nothing_else() -> None:
     results = await outcomes(QUERIES)
     assert len(results) == 67
     assert {query: outcome for query, outcome in results.items() if any(outcome)} == {}
 
 
+@pytest.mark.slow
 async def test_most_searches_written_after_the_rules_find_all_their_listings() -> None:
     table = Path(__file__).with_name("search_queries_unseen.txt").read_text("utf-8")
     results = (await outcomes(table)).values()

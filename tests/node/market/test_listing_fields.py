@@ -145,6 +145,7 @@ def test_relisting_preserves_every_field(said: Offer | Request) -> None:
     assert published_payload(as_json(said)) == said
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["csv", "jsonld"])
 @given(said=lots())
 def test_export_and_import_preserve_every_field(form: str, said: Offer | Request) -> None:

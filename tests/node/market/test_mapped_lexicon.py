@@ -4,6 +4,8 @@ import gc
 import tracemalloc
 from pathlib import Path
 
+import pytest
+
 from passby.geo.lexicon.classify import Lexicon, listed_text
 from passby.geo.lexicon.name_index import NameIndex, read_lines
 from passby.geo.lexicon.title_matcher import TitleMatcher
@@ -22,6 +24,7 @@ def results(lexicon: Lexicon) -> list[object]:
     return [(lexicon.classification(name), lexicon.narrower(name)) for name in NAMES]
 
 
+@pytest.mark.slow
 def test_mapping_frees_the_tables_and_changes_no_result(tmp_path: Path) -> None:
     expected = results(tools())
     tracemalloc.start()

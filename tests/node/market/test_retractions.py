@@ -189,6 +189,7 @@ def files_with(folder, text):
     return subprocess.run(command, capture_output=True, text=True, check=False).stdout.split()
 
 
+@pytest.mark.slow
 async def test_retracted_text_received_in_bulk_is_erased_from_disk_and_stays_so_after_a_repair(
     tmp_path,
 ):
@@ -290,6 +291,7 @@ async def test_retracting_a_listing_already_erased_locally_warns_that_other_vers
     assert "other versions" in await erase_own_listing(ann.participant, record(ann, version))
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_an_item_on_loan_cannot_be_retracted(world, ann, ben):
     trade = await handed_over_trade(ann, ben, lent_s=3600)

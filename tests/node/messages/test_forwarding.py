@@ -130,6 +130,7 @@ async def test_a_seller_can_reply_to_a_newcomer_without_having_the_newcomers_cha
     assert "reply_key" not in MessagesApi(seller.participant).about(lot)[0]
 
 
+@pytest.mark.slow
 async def test_the_chat_shows_a_delay_notice_until_the_recipient_becomes_reachable(
     lane: Street,
 ) -> None:
@@ -181,6 +182,7 @@ async def test_a_deferred_message_does_not_block_the_next_message_across_two_for
     assert delays == [None, "deferred"]  # the address was delivered before any delay was reported
 
 
+@pytest.mark.slow
 async def test_a_peer_posing_as_the_recipient_cannot_acknowledge_or_block_a_message(
     lane: Street,
 ) -> None:
@@ -208,6 +210,7 @@ async def test_a_peer_posing_as_the_recipient_cannot_acknowledge_or_block_a_mess
     assert _states(seller, trade) == ["in"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stalls", [False, True])
 async def test_a_peer_posing_as_the_recipient_cannot_block_delivery_across_two_forwarders(
     autojump_clock: object, lane: Street, stalls: bool
@@ -224,6 +227,7 @@ async def test_a_peer_posing_as_the_recipient_cannot_block_delivery_across_two_f
     await eventually(lambda: _states(buyer, trade) == ["sent"])
 
 
+@pytest.mark.slow
 async def test_a_peer_that_fakes_a_route_to_the_recipient_cannot_divert_a_message(
     lane: Street,
 ) -> None:

@@ -60,6 +60,7 @@ async def exchange_messages(ann, ben, after_h=1):
     return lot
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
 async def test_a_recorded_message_cannot_be_decrypted_with_keys_stolen_44_days_later(
@@ -75,6 +76,7 @@ async def test_a_recorded_message_cannot_be_decrypted_with_keys_stolen_44_days_l
         assert readable(recorded, ben, with_prekeys=True) == []
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_the_pickup_address_is_encrypted_to_the_prekey_in_the_buyers_proposal(
     world, ann, ben
@@ -88,6 +90,7 @@ async def test_the_pickup_address_is_encrypted_to_the_prekey_in_the_buyers_propo
     assert readable(recorded, ben, with_prekeys=True) == ["12 Mill Lane"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
 async def test_a_message_encrypted_to_an_almost_expired_prekey_is_readable_for_30_days(
@@ -99,12 +102,14 @@ async def test_a_message_encrypted_to_an_almost_expired_prekey_is_readable_for_3
         assert received_texts(ben, lot) == ["A year."]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_sender_falls_back_to_the_long_term_key_if_the_prekey_has_expired(world, ann, ben):
     await exchange_messages(ann, ben, after_h=15 * 24)
     assert readable(stored_envelopes(world.hub, ben), ben, with_prekeys=False) == ["A year."]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_the_prekey_changes_weekly(world, ann, ben):
     keys = []
@@ -114,6 +119,7 @@ async def test_the_prekey_changes_weekly(world, ann, ben):
     assert keys[0] == keys[1] != keys[2]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
 async def test_a_message_for_a_lost_prekey_is_sent_again(world, ann, ben, setup):
@@ -127,6 +133,7 @@ async def test_a_message_for_a_lost_prekey_is_sent_again(world, ann, ben, setup)
     assert ben.node.part(OwnPrekeys).losses() == {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
 async def test_messages_still_arrive_after_both_parties_lose_their_prekeys(world, ann, ben, setup):
@@ -168,6 +175,7 @@ async def test_a_tampered_envelope_is_rejected_and_not_reported_as_a_lost_prekey
             assert node.part(OwnPrekeys).losses() == {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
 async def test_a_message_can_be_withdrawn_from_a_mailbox_after_the_recipients_prekey_changes(
@@ -187,6 +195,7 @@ async def test_a_message_can_be_withdrawn_from_a_mailbox_after_the_recipients_pr
     assert stored_envelopes(world.hub, ben) == []
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_messages_near_the_size_limit_are_delivered_by_omitting_the_prekey_announcement(
     world, ann, ben
@@ -200,6 +209,7 @@ async def test_messages_near_the_size_limit_are_delivered_by_omitting_the_prekey
     assert not announced_in(sent[-1])
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_users_devices_refresh_each_others_prekeys_when_they_connect(world, ann, ben):
     phone = another_device(world, ben)

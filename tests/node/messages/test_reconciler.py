@@ -84,6 +84,7 @@ async def test_another_person_cannot_add_favourites(pair):
     assert anna.node.part(Favourites).changes() == []
 
 
+@pytest.mark.slow
 async def test_events_of_unaccepted_requests_cannot_evict_those_of_an_accepted_trade(
     pair, monkeypatch
 ):

@@ -19,6 +19,7 @@ def _network(seed: int) -> Libp2pNetwork:
     return Libp2pNetwork(bytes([seed]) * 32, ["/ip4/127.0.0.1/tcp/0"])
 
 
+@pytest.mark.slow
 async def test_a_silent_server_is_a_handshake_failure_and_not_a_filtered_port(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

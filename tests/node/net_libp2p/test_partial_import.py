@@ -54,6 +54,7 @@ assert logging.getLogger("libp2p").propagate
 """
 
 
+@pytest.mark.slow
 def test_an_environment_variable_turns_lazy_imports_off() -> None:
     environment = {**os.environ, "PASSBY_NO_LAZY_IMPORTS": "1"}
     subprocess.run([sys.executable, "-c", EAGER_PROGRAM], check=True, env=environment)

@@ -91,6 +91,7 @@ async def assert_echoes(stream: Stream, data: bytes) -> None:
         assert await read_all(stream) == data
 
 
+@pytest.mark.slow
 async def test_concurrent_streams_from_both_ends_outlive_their_circuits(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
@@ -108,6 +109,7 @@ async def test_concurrent_streams_from_both_ends_outlive_their_circuits(
     assert caplog.text.count("ends each circuit after 128 KiB or 120 s") == 2  # once per end
 
 
+@pytest.mark.slow
 async def test_gossip_flows_both_ways_after_the_relay_circuit_is_replaced_many_times() -> None:
     async with pair() as nodes:
         ears = [RecordingValidator(), RecordingValidator()]
@@ -203,6 +205,7 @@ async def test_duplicate_relay_circuits_between_two_peers_are_reduced_to_one(
             await eventually(lambda: len(set(relay._relay.service._circuits)) == 1)
 
 
+@pytest.mark.slow
 async def test_small_messages_pass_while_a_download_waits_for_the_rate_limit(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -225,6 +228,7 @@ async def test_small_messages_pass_while_a_download_waits_for_the_rate_limit(
         assert not has_lost_a_peer(source)
 
 
+@pytest.mark.slow
 async def test_a_stream_moves_to_a_direct_connection() -> None:
     relay = new_network("relay", serves=lambda _peer: True)
     async with running(relay):

@@ -207,6 +207,7 @@ async def test_a_websocket_dial_tunnels_through_the_configured_https_proxy(
         assert requests[-1].startswith(b"CONNECT localhost:%d HTTP/1.1\r\n" % tls_port)
 
 
+@pytest.mark.slow
 async def test_peers_behind_an_untrusted_proxy_have_no_ip_and_are_banned_individually() -> None:
     hub = _hub()
     async with hub.run(), _proxy(_port(hub), _forwarding_for("192.0.2.7")) as port:
@@ -222,6 +223,7 @@ async def test_peers_behind_an_untrusted_proxy_have_no_ip_and_are_banned_individ
         assert len(list(hub.gate.bans)) == SUBNET_BANS + 1
 
 
+@pytest.mark.slow
 async def test_behind_a_trusted_proxy_a_ban_applies_to_the_clients_subnet_only() -> None:
     hub, same, other = _hub(), _client(8), _client(9)
     hub.websocket.trust_proxies(["127.0.0.1"])

@@ -210,6 +210,7 @@ async def test_lifting_a_ban_also_resets_the_peers_score() -> None:
     assert not gate.lift("cut")
 
 
+@pytest.mark.slow
 def test_the_blocklist_is_persisted_and_limited_in_size(tmp_path: Path) -> None:
     blocked = Blocklist(tmp_path / "blocked.json")
     ben = Block("author", "ab" * 32, 1, "Ben")

@@ -111,6 +111,7 @@ def test_failed_dials_back_off_with_jitter_until_the_peer_is_forgotten() -> None
     assert known.get("p") is None
 
 
+@pytest.mark.slow
 def test_advertised_peers_from_one_subnet_evict_only_each_other() -> None:
     known = KnownPeers()
     for n in range(100):

@@ -6,6 +6,7 @@ from contextlib import AsyncExitStack
 from hashlib import sha256
 from pathlib import Path
 
+import pytest
 import trio.testing
 
 from passby.node.clock import virtual_clock
@@ -67,6 +68,7 @@ def test_peers_dialled_by_an_earlier_version_are_imported(tmp_path: Path) -> Non
     assert (one.seen_ms, len(one.addresses)) == (T0, 1)
 
 
+@pytest.mark.slow
 def test_strangers_evict_each_other_and_never_known_contacts() -> None:
     past, friend = PastNeighbours(), key_of("friend")
     past.is_known = lambda author: author == friend.public

@@ -108,6 +108,7 @@ def test_a_sentence_resolves_to_actions_on_the_matching_trades_and_listings(
     assert command_lines(text) == lines
 
 
+@pytest.mark.slow
 def test_the_order_of_trades_and_listings_does_not_change_an_unambiguous_action() -> None:
     dice = random.Random(1)
     for text, lines in dice.sample([case for case in CASES if "?" not in case[1]], 30):
@@ -115,6 +116,7 @@ def test_the_order_of_trades_and_listings_does_not_change_an_unambiguous_action(
         assert command_lines(text, shuffled) == lines, text
 
 
+@pytest.mark.slow
 def test_random_words_resolve_only_to_available_actions() -> None:
     dice = random.Random(2)
     words = [word for text, _ in CASES for word in text.split()] + ["", "?", "-", "€", '"', "0"]

@@ -254,6 +254,7 @@ WORDS = sorted(
 )
 
 
+@pytest.mark.slow
 @given(
     st.lists(st.sampled_from(WORDS), min_size=1, max_size=10),
     st.sampled_from(["sell", "give", "lend", "request"]),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from unittest.mock import patch
 
+import pytest
 import trio
 from tests.node.strangers import (
     HOUR_MS,
@@ -36,6 +37,7 @@ async def test_the_seller_is_reminded_two_days_before_a_listing_expires(world, a
     assert "unless you extend it" in text
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_the_seller_is_reminded_before_a_request_expires(world, ann, ben):
     async with online_session(ann) as seller, online_session(ben, after_h=0) as buyer:

@@ -2,6 +2,7 @@
 
 from contextlib import contextmanager
 
+import pytest
 from tests.node.strangers import online_session, requested_trade, simulated_test
 from tests.node.trade.devices import CHAIR, handed_over_trade, take_step
 
@@ -59,6 +60,7 @@ async def test_a_notification_shows_a_currency_symbol_even_if_triggered_by_a_cli
         assert "€40" in notice.text
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_failed_trade_is_described_in_the_nodes_language_and_not_the_cli_callers(
     world, ann, ben
@@ -74,6 +76,7 @@ async def test_a_failed_trade_is_described_in_the_nodes_language_and_not_the_cli
         assert failures.lately() == [before]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_payment_reported_from_the_cli_reaches_the_other_party_with_a_currency_symbol(
     world, ann, ben

@@ -28,6 +28,7 @@ async def hold_back(user, hours):
     return delivered
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_delivery_resumes_when_the_quiet_hours_end(driver, seller):
     delivered = await hold_back(driver, "11:00-12:10")
@@ -58,6 +59,7 @@ async def test_delivery_resumes_when_the_quiet_hours_are_removed_by_hand(driver,
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_notifications_are_saved_during_quiet_hours(driver, seller):
     await hold_back(driver, "11:00-20:00")

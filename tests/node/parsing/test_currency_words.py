@@ -110,6 +110,7 @@ def test_a_word_like_real_is_a_currency_only_where_it_names_the_local_currency()
         assert not is_currency_word(word, "EUR"), word
 
 
+@pytest.mark.slow
 def test_the_generated_table_matches_the_installed_cldr() -> None:
     from scripts.make_currency_words import TARGET, render
 

@@ -39,16 +39,19 @@ def qr(text: str) -> Image.Image:
     return Image.open(made)
 
 
+@pytest.mark.slow
 async def test_a_code_is_read_from_a_tilted_photo() -> None:
     assert await CodeReader().codes(photo(ean("4006381333931"), turned=11)) == ["4006381333931"]
 
 
+@pytest.mark.slow
 async def test_the_barcode_nearest_the_centre_of_a_photo_is_returned_first() -> None:
     link = "https://id.gs1.org/01/04012345111118/21/98"
     found = await CodeReader().codes(photo(qr(link), ean("4006381333931")))
     assert found == [link, "4006381333931"]
 
 
+@pytest.mark.slow
 async def test_a_photo_without_a_code_gives_a_hint() -> None:
     with pytest.raises(UsageError, match="No barcode") as caught:
         await CodeReader().codes(photo())

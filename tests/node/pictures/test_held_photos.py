@@ -66,6 +66,7 @@ async def test_a_listing_photo_is_available_from_a_peer_while_the_seller_is_offl
         assert bool(await node.pictures.get(photo, PictureSize.LARGE)) is has_large
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_peer_stores_all_thumbnails_when_a_sellers_photos_exceed_the_quota(world, ann, ben):
     with_photos(world)

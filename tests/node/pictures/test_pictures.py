@@ -193,6 +193,7 @@ async def test_a_photo_is_fetched_over_several_hops(tmp_path: Path) -> None:
         assert [(named[:HASH_BYTES], LARGE) in each.store for each in kept[:-1]] == [False] * 3
 
 
+@pytest.mark.slow
 async def test_a_photo_is_fetched_through_a_peer_that_has_many_peers(tmp_path: Path) -> None:
     async with street(MemoryNetworkFactory()) as here:
         everyone = [await here.open(f"home {number}") for number in range(9)]
@@ -222,6 +223,7 @@ async def test_the_users_own_photo_is_deleted_a_month_after_its_offer_expires(
         assert pictures.store.size == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["PNG", "WEBP", "GIF", "AVIF", "MPO"])
 async def test_photos_in_many_formats_are_converted_to_plain_jpegs(kind: str) -> None:
     made = io.BytesIO()
@@ -235,6 +237,7 @@ async def test_photos_in_many_formats_are_converted_to_plain_jpegs(kind: str) ->
     assert Image.open(io.BytesIO(photo.large)).size == (1280, 597)
 
 
+@pytest.mark.slow
 async def test_a_browser_upload_is_stripped_of_metadata_and_its_size_is_checked() -> None:
     notes = Image.Exif()
     notes[271] = "Spycam"

@@ -80,6 +80,7 @@ def test_default_record_callbacks_accept_an_empty_batch_without_a_ledger() -> No
         callback([])
 
 
+@pytest.mark.slow
 async def test_the_inbox_lists_finished_trades_without_replaying_their_entries(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -224,6 +224,7 @@ async def test_a_slow_node_keeps_its_backlog_bounded_and_catches_up(
         assert BULK_MIN <= await publish(*await here.start_connected("shop", "slow")) < 2 * BULK_MIN
 
 
+@pytest.mark.slow
 async def test_queued_entries_are_not_fetched_again_from_another_peer(
     autojump_clock: object,
 ) -> None:

@@ -95,6 +95,7 @@ async def test_a_newcomer_sees_the_newest_open_listings_and_never_a_closed_one(
     await eventually(lambda: ben.has_lot(newest))
 
 
+@pytest.mark.slow
 async def test_a_strangers_new_entries_displace_the_oldest_stored_ones_at_the_quota(
     here: Street,
 ) -> None:
@@ -118,6 +119,7 @@ async def test_a_strangers_new_entries_displace_the_oldest_stored_ones_at_the_qu
     assert_audit_is_clean(ben)
 
 
+@pytest.mark.slow
 async def test_a_new_node_that_stores_only_the_sellers_chain_tail_can_complete_a_trade(
     here: Street,
 ) -> None:

@@ -33,6 +33,7 @@ async def close(node, lot):
     await node.append_drafts([Draft(EntryType.CLOSE, (lot,), move=Close(stock.lot_seq))])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @pytest.mark.parametrize("step", ["accept", "cancel"])
 @simulated_test
@@ -48,6 +49,7 @@ async def test_a_sellers_accept_or_decline_reaches_the_buyer_despite_100_later_e
         assert node.trading.trade_service.trade(trade).state is expected
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_request_made_offline_reaches_the_seller_despite_100_later_entries(world, ann, ben):
     lot = await publish_offer(ann)
@@ -61,6 +63,7 @@ async def test_a_request_made_offline_reaches_the_seller_despite_100_later_entri
         assert node.trading.trade_service.trade(trade.id).state is TradeState.PROPOSED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("closed", "is_kept"), [(60, True), (HISTORY_MAX, False)])
 @simulated_test
 async def test_an_old_open_listing_is_dropped_only_if_newer_closed_ones_exceed_the_history_limit(
@@ -76,6 +79,7 @@ async def test_an_old_open_listing_is_dropped_only_if_newer_closed_ones_exceed_t
         assert len(stored) <= UNVOUCHED_ENTRIES + HISTORY_MAX
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", [Setup.COMMUNITY])
 @simulated_test
 async def test_all_listings_of_an_offline_member_can_be_loaded_from_the_community_node(

@@ -125,6 +125,7 @@ async def test_a_peer_that_claims_a_short_path_but_withholds_entries_is_not_chos
             assert at[ann.author] == dan.network.peer_id
 
 
+@pytest.mark.slow
 async def test_the_previous_source_is_used_again_when_the_nearer_one_leaves(
     autojump_clock: trio.testing.MockClock,
 ) -> None:

@@ -111,6 +111,7 @@ async def test_a_peer_that_does_not_support_chain_subscriptions_is_notified_by_g
         assert len(gossiped) == 1
 
 
+@pytest.mark.slow
 async def test_subscriptions_to_idle_strangers_do_not_block_syncing_new_authors(
     autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:

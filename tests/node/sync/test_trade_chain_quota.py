@@ -57,6 +57,7 @@ async def flood(household: Household, like: Trade) -> None:
     await eventually(lambda: sum(head(household, c[0].entry.author) > 0 for c in chains) <= 8)
 
 
+@pytest.mark.slow
 async def test_a_flood_of_trade_chains_does_not_evict_listings_or_accepted_trades(
     lane, monkeypatch
 ):
@@ -92,6 +93,7 @@ async def test_a_third_party_evicts_a_trade_chain_along_with_the_sellers_but_the
     assert ben.trade(trade.id).state is ann.trade(trade.id).state is TradeState.CONFIRMED
 
 
+@pytest.mark.slow
 async def test_an_overlong_trade_chain_is_truncated_but_keeps_its_proposal(lane, monkeypatch):
     monkeypatch.setattr(_trade_chain_quota, "UNRESERVED_BYTES", 2**20)
     ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")

@@ -166,6 +166,7 @@ async def test_a_step_that_was_sent_before_a_restart_counts_as_replicated(lane, 
     assert await ben.participant.part(SyncProgress).is_replicated(head(ben, chain), chain)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_rolled_back", [False, True])
 async def test_a_trade_continues_after_a_restart_at_each_step(lane, is_rolled_back):
     ann, ben = await lane.start_connected("ann", "ben")
@@ -219,6 +220,7 @@ async def test_a_buyer_who_lost_a_trade_chain_fetches_it_from_a_peer_that_follow
     await ben.wait_for_trade(trade.id, TradeState.PROPOSED)
 
 
+@pytest.mark.slow
 async def test_a_declined_purchase_stays_readable_after_the_sellers_older_entries_are_dropped(lane):
     ann, ben = await lane.start_connected("ann", "ben")
     trade = await propose(ben, ann)

@@ -75,6 +75,7 @@ async def second_device(world, owner):
     return device
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
 async def test_chat_photos_arrive_both_ways_and_the_mailbox_node_cannot_read_them(
@@ -143,6 +144,7 @@ async def test_polling_the_status_of_a_photo_in_a_mailbox_does_not_upload_it_aga
     assert not any(large_writes)
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_both_users_other_devices_get_the_photo(world, ann, ben):
     anns_phone, bens_phone = await second_device(world, ann), await second_device(world, ben)
@@ -160,6 +162,7 @@ async def test_both_users_other_devices_get_the_photo(world, ann, ben):
     ]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_newly_added_device_receives_earlier_chat_photos_marked_as_read(world, ann, ben):
     lot = await publish_offer(ann)
@@ -177,6 +180,7 @@ async def test_a_newly_added_device_receives_earlier_chat_photos_marked_as_read(
         assert node.names.of(ben.key.public) == "Ben"
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_photos_for_an_offline_recipient_do_not_block_other_photos_and_arrive_later(
     world, ann, ben, monkeypatch
@@ -224,6 +228,7 @@ async def test_a_blocked_persons_photo_is_refused(world, ann, ben):
     assert held_photos(world.hub) == []
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_stranger_who_sends_too_many_photos_evicts_only_their_own_photos(
     world, ann, ben, monkeypatch
@@ -244,6 +249,7 @@ async def test_a_stranger_who_sends_too_many_photos_evicts_only_their_own_photos
     assert len(files(world, ann)) == 5
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_mailbox_at_its_photo_limit_still_accepts_a_photo_for_an_open_trade(
     world, ann, ben, monkeypatch

@@ -21,6 +21,8 @@ from passby.node.trade._reply_time import may_be_slow
 from passby.protocol.errors import RefusedError
 from passby.protocol.trade import TradeState
 
+pytestmark = pytest.mark.slow
+
 TITLE = "“Brake fluid DOT 4”"
 ACCEPTED = f"Ann accepted your request. {TITLE} (946 ml) is reserved for you. Total: €4."
 

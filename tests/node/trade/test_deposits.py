@@ -35,6 +35,7 @@ async def _sees_deposit(trader: Trader, trade: str, state: str, *, confirmed: bo
     return shown["deposits"][0]["steps"]
 
 
+@pytest.mark.slow
 async def test_a_deposit_is_tracked_from_the_request_until_it_is_paid_back(pair: Pair) -> None:
     anna, ben, __ = pair
     lot = await pair.listed(0, lent_s=86_400, deposit_minor=2000)
@@ -126,6 +127,7 @@ async def test_edits_keep_the_deposit_in_the_listing_description_up_to_date_for_
         assert offer_of(record).text == text
 
 
+@pytest.mark.slow
 async def test_a_deposit_payment_reported_by_only_one_party_stays_unconfirmed(pair: Pair) -> None:
     anna, ben, __ = pair
     lot = await pair.listed(0, lent_s=86_400, deposit_minor=2000)
@@ -154,6 +156,7 @@ async def test_a_lenders_claim_to_have_refunded_the_deposit_is_ignored_during_th
     assert ben.trades.trade(trade)["deposits"][0]["state"] == "paid"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("module", "limit"), [(message_store, "TALK_HELD_MAX"), (message_filter, "TALK_STRANGERS_MAX")]
 )

@@ -48,6 +48,7 @@ async def _due_dates(pair, trade):
     return {trader.trades.trade(trade)["legs"][0]["back_by_ms"] for trader in pair[:2]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("days", [2, 10])
 async def test_an_accepted_return_date_replaces_the_listed_loan_period(pair, days):
     trade, return_ms = await _requested(pair, days)
@@ -60,6 +61,7 @@ async def test_an_accepted_return_date_replaces_the_listed_loan_period(pair, day
         await pair.ben.step(trade, "return-date", until_ms=return_ms + DAY_MS)
 
 
+@pytest.mark.slow
 async def test_accepting_a_loan_without_the_suggested_return_date_keeps_the_listed_period(pair):
     trade, return_ms = await _requested(pair, 10)
     accepted = await pair.anna.step(trade, "accept")
@@ -70,6 +72,7 @@ async def test_accepting_a_loan_without_the_suggested_return_date_keeps_the_list
     assert due_ms == pair.anna.trades.trade(trade)["legs"][0]["handed_over_ms"] + WEEK_S * 1000
 
 
+@pytest.mark.slow
 async def test_the_requested_return_date_is_kept_when_the_loan_is_accepted_at_a_new_price(pair):
     trade, return_ms = await _requested(pair, 10)
     lot = bytes.fromhex(pair.anna.trades.trade(trade)["legs"][0]["lot"])
@@ -94,6 +97,7 @@ async def test_a_loan_request_with_an_impossible_return_date_is_not_sent(pair):
     assert pair.ben.open_trades() == []
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_lender_can_accept_the_return_date_from_a_second_device(world, ann, ben):
     phone = await linked_device(world, ann)
@@ -120,6 +124,7 @@ async def test_a_lender_can_accept_the_return_date_from_a_second_device(world, a
         assert trade_json(device, trade)["return_date"]["agreed_ms"] == return_ms
 
 
+@pytest.mark.slow
 async def test_a_failed_acceptance_leaves_the_suggested_return_date_unagreed(pair):
     trade, return_ms = await _requested(pair, 10)
     lot = bytes.fromhex(pair.anna.trades.trade(trade)["legs"][0]["lot"])
@@ -130,6 +135,7 @@ async def test_a_failed_acceptance_leaves_the_suggested_return_date_unagreed(pai
     assert len(pair.anna.node.messenger.trade_events.of(bytes.fromhex(trade))) == 1
 
 
+@pytest.mark.slow
 async def test_an_acceptance_with_an_impossible_date_reserves_nothing(pair):
     trade, _return_ms = await _requested(pair, 10)
     with pytest.raises(UsageError, match="within the next year"):

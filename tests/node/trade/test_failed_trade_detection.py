@@ -105,6 +105,7 @@ async def test_a_decline_notifies_the_buyer_once_and_not_the_seller(lane: Street
     assert status_messages(kim) == []
 
 
+@pytest.mark.slow
 async def test_an_unanswered_request_is_reported_as_failed(lane: Street) -> None:
     kim, bo, cem = await lane.start_connected("kim", "bo", "cem")
     at_bos = Listener(bo)

@@ -50,6 +50,7 @@ async def test_a_gift_settles_once_both_giver_and_recipient_mark_it_as_collected
     assert (await pair.anna.wait_for_state(trade, "SETTLED"))["collected"] is None
 
 
+@pytest.mark.slow
 async def test_a_gift_marked_collected_only_by_the_giver_is_neither_a_handover_nor_a_no_show(
     pair: Pair,
 ) -> None:
@@ -83,6 +84,7 @@ async def test_a_sale_cannot_be_marked_as_collected(pair: Pair) -> None:
             await trader.step(trade, "collected")
 
 
+@pytest.mark.slow
 async def test_a_collected_gift_is_not_offered_again_after_its_listing_changed(pair: Pair) -> None:
     anna, ben, street = pair
     lot = await pair.listed(0, amount=3)

@@ -32,6 +32,7 @@ async def _sees_issue(trader: Trader, trade: str, state: str, number: int = 1) -
     )
 
 
+@pytest.mark.slow
 async def test_an_accepted_discount_reduces_the_payment(pair: Pair) -> None:
     anna, ben, __ = pair
     trade = await _delivered(pair)
@@ -54,6 +55,7 @@ async def test_an_accepted_discount_reduces_the_payment(pair: Pair) -> None:
     assert ben.debts(trade) == ben.open_trades() == []
 
 
+@pytest.mark.slow
 async def test_a_discount_after_the_payment_becomes_a_refund(pair: Pair) -> None:
     anna, ben, __ = pair
     trade = await _delivered(pair)
@@ -89,6 +91,7 @@ async def test_a_short_delivery_is_recorded_in_the_ledger_and_priced_pro_rata(pa
     assert (leg["handed_amount"], leg["received_amount"], leg["paid_minor"]) == (6, 4, 200)
 
 
+@pytest.mark.slow
 async def test_the_seller_owes_a_refund_once_paid_goods_are_returned_by_agreement(
     pair: Pair,
 ) -> None:
@@ -109,6 +112,7 @@ async def test_the_seller_owes_a_refund_once_paid_goods_are_returned_by_agreemen
         assert issue["words"] == "€40 refunded."
 
 
+@pytest.mark.slow
 async def test_a_declined_issue_can_be_disputed_and_closes_after_a_period_of_inactivity(
     pair: Pair,
 ) -> None:
@@ -177,6 +181,7 @@ async def test_a_dispute_before_the_seller_responds_is_ignored_and_does_not_exte
     assert pair.anna.debts(trade) == [(4000, True, False)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("discount_minor", [1000, 4000, None])
 async def test_a_payment_that_the_seller_had_not_confirmed_is_refunded_too(
     pair: Pair, discount_minor: int | None

@@ -53,6 +53,7 @@ def stars(one: Household, trade: bytes) -> list[int]:
     ]
 
 
+@pytest.mark.slow
 async def test_the_latest_rating_is_published_once_the_payment_is_received(agreed: Agreed) -> None:
     ann, ben, trade = agreed
     with pytest.raises(RefusedError, match="once it's complete"):

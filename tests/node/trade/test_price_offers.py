@@ -82,6 +82,7 @@ async def test_either_side_can_decline_and_the_buyer_can_offer_again(pair: Pair)
     assert ben.messages.quotes()["quotes"] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("answer", ["accept", "quote", "counter"])
 async def test_agreeing_on_a_new_price_replaces_the_pending_request_with_a_new_trade(
     pair: Pair, answer: str
@@ -164,6 +165,7 @@ async def test_a_price_offer_for_an_edited_listing_tells_the_buyer_which_other_t
     assert ben.open_trades() == [request]
 
 
+@pytest.mark.slow
 async def test_two_identical_requests_each_get_their_own_replacement_trade_at_a_lower_price(
     pair: Pair,
 ) -> None:

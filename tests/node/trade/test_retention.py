@@ -73,6 +73,7 @@ async def hand_over(ann, ben, trade, *, is_paid=True):
             await take_step(ann, trade, "paid")
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_address_and_bank_details_expire_on_each_device_30_days_after_the_trade(
     world, ann, ben
@@ -89,6 +90,7 @@ async def test_address_and_bank_details_expire_on_each_device_30_days_after_the_
         assert trade_json(ben, trade)["state"] == "SETTLED"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_loan", [False, True])
 @simulated_test
 async def test_address_and_bank_details_are_retained_while_a_payment_or_loan_is_outstanding(
@@ -101,6 +103,7 @@ async def test_address_and_bank_details_are_retained_while_a_payment_or_loan_is_
             assert details(ben, trade) == ["payment", "place"]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_restore_restarts_the_30_day_retention_of_address_and_bank_details(world, ann, ben):
     trade = await agreed(ann, ben)
@@ -112,6 +115,7 @@ async def test_a_restore_restarts_the_30_day_retention_of_address_and_bank_detai
         assert details(ben, trade) == []
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_deleted_chat_ignores_redelivered_messages_but_reopens_for_a_new_one(
     world, ann, ben
@@ -130,6 +134,7 @@ async def test_a_deleted_chat_ignores_redelivered_messages_but_reopens_for_a_new
         assert [thread["last"]["text"] for thread in inbox(ben)] == ["Still interested?"]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_pending_message_in_a_deleted_chat_is_delivered_before_it_is_erased(
     world, ann, ben
@@ -146,6 +151,7 @@ async def test_a_pending_message_in_a_deleted_chat_is_delivered_before_it_is_era
     assert (message_states(ann, lot), received_texts(ann, lot)) == (["in"], ["Is it open?"])
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_deleting_a_chat_keeps_address_and_bank_details_until_the_trade_ends(world, ann, ben):
     trade = await agreed(ann, ben)
@@ -157,6 +163,7 @@ async def test_deleting_a_chat_keeps_address_and_bank_details_until_the_trade_en
     assert details(ben, trade) == []
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_deleting_a_chat_leaves_recorded_payments_and_refunds_unchanged(world, ann, ben):
     trade = await handed_over_trade(ann, ben, is_paid=True)
@@ -171,6 +178,7 @@ async def test_deleting_a_chat_leaves_recorded_payments_and_refunds_unchanged(wo
     assert inbox(ben) == message_states(ben, trade) == []
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_quote_can_still_be_accepted_after_both_parties_delete_the_chat(world, ann, ben):
     lot = (await publish_offer(ann, **CHAIR)).hex()
@@ -191,6 +199,7 @@ async def test_a_quote_can_still_be_accepted_after_both_parties_delete_the_chat(
     assert trade_json(ben, bytes.fromhex(trade["id"]))["state"] == "CONFIRMED"
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_deleting_a_chat_hides_its_declined_bid_at_once_and_erases_it_later(world, ann, ben):
     lot = await publish_offer(ann, **CHAIR)
@@ -203,6 +212,7 @@ async def test_deleting_a_chat_hides_its_declined_bid_at_once_and_erases_it_late
         assert message_states(ann, lot) == []
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_address_and_bank_details_expire_even_if_the_seller_never_confirms_payment(
     world, ann, ben
@@ -230,6 +240,7 @@ async def test_deleting_a_chat_erases_sent_text_from_disk_even_if_the_mailbox_pe
         assert stored_envelopes(cem, ann) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_finished", [False, True])
 @simulated_test
 async def test_deleting_a_chat_deletes_the_notifications_of_its_trade(world, ann, ben, is_finished):
@@ -243,6 +254,7 @@ async def test_deleting_a_chat_deletes_the_notifications_of_its_trade(world, ann
         assert notification_texts(ben) == []
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_deleting_a_chat_keeps_the_notification_of_an_unanswered_trade_request(
     world, ann, ben

@@ -27,6 +27,7 @@ async def request_both(ann, ben):
         return (await node.trading.trade_service.propose(chair, 1, more=[(jam, 2)])).id, jam
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_multi_item_purchase_uses_one_private_request_and_one_pickup_code(world, ann, ben):
     trade, jam = await request_both(ann, ben)
@@ -49,6 +50,7 @@ async def test_a_multi_item_purchase_uses_one_private_request_and_one_pickup_cod
         assert not audit_findings(node)
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_closing_one_listing_of_a_bundle_ends_the_request_and_names_the_unavailable_item(
     world, ann, ben
@@ -74,6 +76,7 @@ def test_a_bundle_title_shortens_long_names_but_omits_no_item_or_quantity():
     assert len(title) < 200
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_each_seller_in_a_bundle_sees_their_own_items_and_limits_strangers_to_one_item(
     world, ann, ben

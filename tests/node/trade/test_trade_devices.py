@@ -47,6 +47,7 @@ def test_all_devices_agree_after_random_steps(seed):
     assert random_devices.run(seed)["events"] > 0
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_discount_agreed_on_secondary_devices_reaches_both_parties_main_devices(
     world, ann, ben
@@ -66,6 +67,7 @@ async def test_a_discount_agreed_on_secondary_devices_reaches_both_parties_main_
             assert [debt["minor"] for debt in trade_json(device, trade)["debts"]] == [3000]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_second_device_gets_the_address_and_the_cancellation(world, ann, ben):
     phone = another_device(world, ben)
@@ -80,6 +82,7 @@ async def test_a_second_device_gets_the_address_and_the_cancellation(world, ann,
         assert "Ann cancelled the pickup of “Chair”." in notification_texts(phone)
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_refunds_on_two_devices_add_up_and_keep_their_dates(world, ann, ben):
     trade, phone = await handed_over_trade(ann, ben, is_paid=True), await linked_device(world, ann)
@@ -112,6 +115,7 @@ async def test_a_refund_still_reaches_the_buyer_after_its_original_message_has_e
     assert trade_json(ann, trade)["talk"][-1]["state"] == "sent"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_new_keys", [False, True])
 @simulated_test
 async def test_a_refund_record_missing_from_a_restored_backup_is_recovered_from_the_buyer(
@@ -128,6 +132,7 @@ async def test_a_refund_record_missing_from_a_restored_backup_is_recovered_from_
     assert sums(restored, trade) == [4000, -1000]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_replacement_device_can_rate_an_earlier_trade_but_only_once(world, ann, ben):
     trade, new = await handed_over_trade(ann, ben, is_paid=True), another_device(world, ann)
@@ -140,6 +145,7 @@ async def test_a_replacement_device_can_rate_an_earlier_trade_but_only_once(worl
         assert [rating["stars"] for rating in trade_json(ben, trade)["ratings"]] == [4]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_blocking_and_unblocking_reach_the_other_device(world, ann, ben):
     await requested_trade(ann, ben)
@@ -154,6 +160,7 @@ async def test_blocking_and_unblocking_reach_the_other_device(world, ann, ben):
         assert not node.blocked_authors.has(ben.key.public)
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_trade_events_are_not_copied_between_devices_if_each_party_has_only_one(
     world, ann, ben
@@ -167,6 +174,7 @@ async def test_trade_events_are_not_copied_between_devices_if_each_party_has_onl
     assert (sums(ben, trade), batches) == ([4000, -1000], [])
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_removing_a_listing_declines_its_requests_but_editing_does_not(world, ann, ben):
     trade = await requested_trade(ann, ben, **CHAIR)
@@ -181,6 +189,7 @@ async def test_removing_a_listing_declines_its_requests_but_editing_does_not(wor
         assert (view["status"], view["availability"]) == ("declined", "removed")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("is_rescheduled", "label", "turn"),
     [(False, "Not picked up", None), (True, "Awaiting pickup", "words")],
@@ -211,6 +220,7 @@ async def test_a_listing_that_expired_during_an_absence_is_reported_once(world, 
     assert notification_texts(ann) == ["Your listing “Chair” has expired."]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_trade_step_is_shown_as_saved_while_the_device_that_must_sign_it_is_offline(
     world, ann, ben

@@ -152,6 +152,7 @@ async def cancelled(ann, ben, _dan):
     return result
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "way",
     [plain_purchase, negotiated_purchase, gift, loan, delivered_purchase, declined, cancelled],
@@ -298,6 +299,7 @@ def buyer_and_price(device, trade):
     return fields["taker"], fields["legs"][0]["total_minor"], fields["legs"][0]["paid_minor"]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_private_purchase_completes_and_stays_private_after_the_buyer_restores_a_backup(
     world, ann, ben
@@ -329,6 +331,7 @@ async def test_a_private_purchase_completes_and_stays_private_after_the_buyer_re
         assert buyer_and_price(cleo, trade)[1:] == (None, None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("owner", ["seller", "buyer"])
 @simulated_test
 async def test_a_device_added_after_a_private_request_learns_its_buyer_and_price(
@@ -342,6 +345,7 @@ async def test_a_device_added_after_a_private_request_learns_its_buyer_and_price
         assert buyer_and_price(second, trade) == (ben.key.public.hex(), 4000, None)
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_bystanders_node_shows_no_deposit_for_a_private_loan(world, ann, ben):
     trade, cleo = await accepted_trade(ann, ben, lent_s=3600, deposit_minor=3000), world.add("Cleo")
@@ -351,6 +355,7 @@ async def test_a_bystanders_node_shows_no_deposit_for_a_private_loan(world, ann,
         assert [deposit["minor"] for deposit in trade_json(ann, trade)["deposits"]] == [3000]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_bystander_is_told_that_the_price_is_private(world, ann, ben):
     trade, cleo = await handed_over_trade(ann, ben, is_paid=True), world.add("Cleo")
@@ -373,6 +378,7 @@ async def recovered(world, lost):
     return device
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_cancelling_after_the_buyers_device_is_revoked_is_marked_only_for_third_parties(
     world, ann, ben
@@ -388,6 +394,7 @@ async def test_cancelling_after_the_buyers_device_is_revoked_is_marked_only_for_
         assert [mark["name"] for mark in trade_json(cleo, trade)["called_off"]] == ["Ann"]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_lost_devices_purchase_that_syncs_late_is_reported_and_can_be_taken_over(
     world, ann, ben
@@ -411,6 +418,7 @@ async def test_a_lost_devices_purchase_that_syncs_late_is_reported_and_can_be_ta
     assert not any("hasn't been moved" in text for text in notification_texts(new))
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_review_from_a_private_buyers_replacement_device_is_hidden_from_third_parties(
     world, ann, ben

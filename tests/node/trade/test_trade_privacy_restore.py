@@ -22,6 +22,8 @@ from passby.node.home.backup import runs_of, take_in
 from passby.node.home.rollback_guard import RestoredError
 from passby.protocol.errors import RefusedError
 
+pytestmark = pytest.mark.slow
+
 
 def ledger_copy(node):
     store = MemoryStore()

@@ -122,6 +122,7 @@ async def test_stock_is_released_if_the_carrier_declines(lane: Street) -> None:
     await delivery.wait_for_stock(goods=(946, 0), room=(5000, 0))
 
 
+@pytest.mark.slow
 async def test_stock_is_released_if_the_carrier_never_responds(lane: Street) -> None:
     delivery = await Delivery.proposed(lane)
     await delivery.ann.participant.trading.trade_service.accept(delivery.id)

@@ -91,6 +91,7 @@ async def test_seats_go_to_several_buyers_until_the_car_is_full(lane: Street) ->
         assert stock.remaining == left
 
 
+@pytest.mark.slow
 async def test_a_lent_tool_is_returned_by_a_second_handover_and_is_available_again(
     lane: Street,
 ) -> None:
@@ -233,6 +234,7 @@ async def test_a_swaps_pickup_code_is_not_accepted_as_a_return_code(lane: Street
     await ben.wait_for_trade(trade, TradeState.IN_CUSTODY)
 
 
+@pytest.mark.slow
 async def test_a_missed_pickup_is_shown_as_not_picked_up_and_requires_no_action(
     lane: Street,
 ) -> None:

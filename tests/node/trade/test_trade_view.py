@@ -51,6 +51,7 @@ def test_ui_and_api_code_does_not_refer_to_raw_trade_states():
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("named", "price"),
     [

@@ -48,6 +48,7 @@ def queue(who: Household, trade: bytes) -> None:
     who.participant.trading.trade_service.look()
 
 
+@pytest.mark.slow
 async def test_the_next_in_the_queue_is_accepted_after_a_no_show(
     lane: Street,
 ) -> None:
@@ -72,6 +73,7 @@ async def test_the_next_in_the_queue_is_accepted_after_a_no_show(
     assert not ann.participant.trading.waiting_list.has(second)
 
 
+@pytest.mark.slow
 async def test_a_backup_buyer_gets_the_item_if_the_first_does_not_confirm(lane: Street) -> None:
     ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     lot = await ann.list()
@@ -160,6 +162,7 @@ free = true
 """
 
 
+@pytest.mark.slow
 async def test_an_auto_accept_rule_applies_only_to_free_expiring_goods_and_followed_buyers(
     lane: Street, tmp_path: Path
 ) -> None:

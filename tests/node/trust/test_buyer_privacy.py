@@ -33,6 +33,7 @@ def _reviews(reader: Household, name: str) -> list[tuple[str | None, int, str]]:
     return [(review["name"], review["stars"], review["status"]) for review in reviews]
 
 
+@pytest.mark.slow
 async def test_bystanders_see_a_private_buyers_review_but_do_not_count_it_in_the_rating(
     lane: Street,
 ) -> None:
@@ -76,6 +77,7 @@ async def test_the_people_api_does_not_treat_a_private_trades_key_as_a_person(la
                 await people.vouch(text)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("revealer", ["buyer", "seller"])
 async def test_either_party_can_reveal_a_private_buyer_without_revealing_the_price(
     lane: Street, revealer: str
@@ -99,6 +101,7 @@ async def test_either_party_can_reveal_a_private_buyer_without_revealing_the_pri
     assert seen.legs[0].paid_minor == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_named", [True, False])
 async def test_a_pending_rating_remembers_whether_to_reveal_the_buyer_across_a_restart(
     lane: Street, tmp_path: Path, *, is_named: bool

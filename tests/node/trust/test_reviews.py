@@ -85,6 +85,7 @@ async def test_replying_to_a_review_requires_leaving_a_review_first_and_changes_
     assert [(own["stars"], own["text"]) for own in bens.reviews()["reviews"]] == [(4, "Punctual")]
 
 
+@pytest.mark.slow
 async def test_reviews_are_paged_newest_first(lane: Street) -> None:
     ann, ben = await lane.start_connected("ann", "ben")
     people = PeopleApi(ben.participant)

@@ -122,6 +122,7 @@ async def test_a_buyer_without_a_quorum_waits_and_names_the_missing_witnesses(
     await ben.wait_for_trade(trade, TradeState.CONFIRMED)
 
 
+@pytest.mark.slow
 async def test_a_trade_without_a_quorum_lapses_unconfirmed(lane: Street) -> None:
     ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     ben.policy = policy(1, carl)
@@ -267,6 +268,7 @@ async def test_a_node_shows_what_it_cosigned_and_the_witnesses_it_knows(lane: St
     }
 
 
+@pytest.mark.slow
 async def test_checkpoint_queries_do_not_reveal_which_trade_is_being_checked(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:

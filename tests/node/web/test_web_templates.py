@@ -132,6 +132,7 @@ def test_every_template_is_rendered_or_referenced(calls: list[Rendered]) -> None
     assert NAMES - seen == set()
 
 
+@pytest.mark.slow
 def test_every_name_that_a_template_imports_from_another_template_exists() -> None:
     missing = {
         (name, one.template.value, wanted)

@@ -90,6 +90,7 @@ def json_output(capsys: Capture) -> Any:
     return json.loads(capsys.readouterr().out)
 
 
+@pytest.mark.slow
 def test_the_json_output_of_audit_has_the_documented_keys(town: Town, capsys: Capture) -> None:
     assert town.run("audit", "--json") == 0
     told = json_output(capsys)

@@ -35,6 +35,7 @@ def audited(capsys: Capture, path: Path, directory: Path, witness: WitnessKey = 
     return passby_json(capsys, "audit", path, "--policy", policy)
 
 
+@pytest.mark.slow
 def test_the_audit_trusts_pruned_entries_only_if_the_witness_policy_is_satisfied(
     tmp_path: Path, capsys: Capture, database: Path
 ) -> None:
@@ -53,6 +54,7 @@ def test_the_audit_trusts_pruned_entries_only_if_the_witness_policy_is_satisfied
     assert (report["exit"], "(missing: carl)" in report["findings"][0]["text"]) == (3, True)
 
 
+@pytest.mark.slow
 def test_a_pruned_export_is_incomplete_if_truncated_and_verified_if_joined_to_a_full_one(
     tmp_path: Path, capsys: Capture, database: Path
 ) -> None:
@@ -65,6 +67,7 @@ def test_a_pruned_export_is_incomplete_if_truncated_and_verified_if_joined_to_a_
     assert (report["exit"], report["trusted"], report["verified"]) == (0, 0, len(ADA.records))
 
 
+@pytest.mark.slow
 def test_audit_reports_damage_if_an_exports_checkpoint_or_block_hash_was_altered(
     tmp_path: Path, capsys: Capture, database: Path
 ) -> None:

@@ -17,6 +17,7 @@ def lines(tmp_path: Path, capsys: Capture) -> Lines:
     return exported(capsys, Market().write(tmp_path / "passby.db"))
 
 
+@pytest.mark.slow
 def test_audit_reports_an_export_as_incomplete_if_its_first_or_last_lines_are_missing(
     tmp_path: Path, capsys: Capture, lines: Lines
 ) -> None:

@@ -291,6 +291,7 @@ def chains(count: int, length: int, dice: random.Random) -> Iterator[ChainTrace]
         )
 
 
+@pytest.mark.slow
 @given(st.integers(0, 2**32), st.integers(1, PICTURE_LANES_MAX), st.integers(1, 90))
 def test_the_diagram_of_any_ledger_stays_within_its_limits(
     seed: int, count: int, length: int

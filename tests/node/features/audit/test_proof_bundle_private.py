@@ -123,6 +123,7 @@ async def assert_clean_audit(bystander: Household, trade: bytes, *sellers: House
     assert (report.findings, report.trades) == ([], 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["settled", "cancelled", "loan"])
 async def test_a_third_partys_audit_of_a_private_trade_has_no_findings(
     kind: str, tmp_path: Path
@@ -146,6 +147,7 @@ async def test_a_third_partys_audit_of_a_private_trade_has_no_findings(
         await assert_clean_audit(cleo, bytes.fromhex(trade), anna)
 
 
+@pytest.mark.slow
 async def test_a_bystanders_audit_of_a_delivery_has_no_findings(tmp_path: Path) -> None:
     async with street(MemoryNetworkFactory(), tmp_path) as lane:
         delivery = await Delivery.under_way(lane)

@@ -49,6 +49,7 @@ def test_audit_ledger_and_proof_commands_leave_the_database_directory_unchanged(
     assert snapshot(path.parent) == before
 
 
+@pytest.mark.slow
 def test_parallel_workers_do_not_change_the_directory(
     tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:

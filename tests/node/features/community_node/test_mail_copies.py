@@ -2,6 +2,7 @@
 
 from unittest.mock import patch
 
+import pytest
 import trio
 from tests.node.features.community_node.town import simulated_test
 from tests.node.strangers import message_states, publish, received_texts
@@ -9,6 +10,8 @@ from tests.node.strangers import message_states, publish, received_texts
 from passby.node.features.mailbox.server import MailboxServer
 from passby.protocol.direct_messages import MessageKind
 from passby.protocol.errors import LocalError
+
+pytestmark = pytest.mark.slow
 
 
 async def absent_seller(town):

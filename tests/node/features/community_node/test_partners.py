@@ -15,6 +15,7 @@ async def link_of(host):
     return (await host.api.get("/v1/street/link"))["link"]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_community_nodes_serve_no_partner_requests_until_both_have_added_each_other(town):
     elm, oak = await town.host("Elm"), await town.host("Oak")
@@ -33,6 +34,7 @@ async def test_community_nodes_serve_no_partner_requests_until_both_have_added_e
     assert elm.passes("community")
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_adding_or_removing_a_partner_reaches_every_community_node_even_an_offline_one(town):
     elm, oak, ash = await town.community("Elm", "Oak", "Ash")
@@ -52,6 +54,7 @@ async def test_adding_or_removing_a_partner_reaches_every_community_node_even_an
     assert await ash.states() == {"Elm": "waiting", "Oak": "online"}
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_members_switch_to_a_partner_node_when_their_community_node_crashes(town):
     """This works with a community link from before or after the partner was added."""

@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 from types import SimpleNamespace
 from unittest.mock import patch
 
+import pytest
 import trio
 from tests.node.strangers import (
     HOUR_MS,
@@ -76,6 +77,7 @@ async def test_price_cuts_while_offline_cause_one_notification_that_a_restore_do
         assert notification_texts(ben) == []
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_favourite_shows_whether_its_edited_listing_is_sold_reserved_paused_or_ended(
     world, ann, ben
@@ -111,6 +113,7 @@ async def test_a_favourite_shows_whether_its_edited_listing_is_sold_reserved_pau
     assert notification_texts(ben) == []
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_favourites_sync_between_the_users_devices_but_not_to_the_seller(world, ann, ben):
     lot = await publish_offer(ann, **CHAIR)
@@ -164,6 +167,7 @@ async def test_a_falling_price_is_notified_as_it_reaches_the_halfway_point_and_t
             assert re.search(rf"is now €({price}|{price - 1}\.9\d) ", text)
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_price_that_fell_during_a_reservation_is_notified_when_it_is_released(
     world, ann, ben

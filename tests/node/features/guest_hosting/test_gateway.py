@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from msgspec.structs import replace
 from starlette.datastructures import Headers
 from tests.node.features.guest_hosting.conftest import Operator
@@ -52,6 +53,7 @@ def test_only_session_cookies_from_an_earlier_release_are_upgraded_to_the_host_p
     assert upgraded(f"{name}={new_token}; {CHOSEN}={name}") == {}
 
 
+@pytest.mark.slow
 def test_the_recovery_phrase_reminder_is_shown_to_new_guests_but_not_to_legacy_guests(
     ada: Operator,
 ) -> None:

@@ -28,6 +28,8 @@ from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.keys import Certificate
 from passby.protocol.picture import SKETCH_BYTES
 
+pytestmark = pytest.mark.slow
+
 
 async def seller_and_buyer(town):
     elm, oak = await town.community("Elm", "Oak")

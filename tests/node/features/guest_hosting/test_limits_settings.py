@@ -86,6 +86,7 @@ def test_a_guest_who_moves_out_gets_the_default_network_settings_back(tmp_path: 
     assert moved_out(kept) == kept
 
 
+@pytest.mark.slow
 def test_a_full_or_overloaded_host_accepts_no_more_guests(tmp_path: Path) -> None:
     fine = MachineResources(load=4.9, memory=200 * 2**20, disk=2**30)
     check_load(fine)
@@ -105,6 +106,7 @@ def test_a_full_or_overloaded_host_accepts_no_more_guests(tmp_path: Path) -> Non
         guests.invite("One more", 1)
 
 
+@pytest.mark.slow
 def test_pending_open_signups_are_limited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     roomy = MachineResources(load=0, memory=2**40, disk=2**40)
     monkeypatch.setattr("passby.node.features.guest_hosting.signup.room_at", lambda _: roomy)

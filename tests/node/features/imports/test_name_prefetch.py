@@ -74,6 +74,7 @@ async def _first_process(processes):
     return processes[0]
 
 
+@pytest.mark.slow
 async def test_the_helper_process_classifies_like_the_node(processes, monkeypatch):
     classifier = _classifier()
     monkeypatch.setattr(classifier, "read_ahead", lambda _: pytest.fail("classified in the node"))

@@ -88,6 +88,7 @@ async def test_publishing_a_publicly_bought_items_history_needs_no_proof_or_priv
     assert (await ben.things.history(entry)).startswith(b"passby thing 1\n")
 
 
+@pytest.mark.slow
 async def test_a_third_party_can_verify_an_items_ownership_across_two_private_sales(lane):
     ann, ben, cem, dot = await lane.start_connected("ann", "ben", "cem", "dot")
     _, item = await sell_new(ann, ben)
@@ -195,6 +196,7 @@ async def test_reusing_an_old_item_reference_does_not_reveal_that_the_item_was_b
     assert await ann.things.history(sold.published) is None
 
 
+@pytest.mark.slow
 async def test_a_recall_reaches_a_private_buyer_who_answers_under_a_pseudonym(lane):
     volt, ann, ben = await lane.start_connected("volt", "ann", "ben")
     draft = bottle(volt, batch="L7", unit=FLUID.unit)
@@ -223,6 +225,7 @@ async def test_a_returned_item_is_listed_again_without_naming_its_buyer(lane):
     assert ben.author not in data
 
 
+@pytest.mark.slow
 async def test_lending_a_privately_bought_item_changes_neither_its_owner_nor_the_borrowers_chain(
     lane,
 ):

@@ -75,6 +75,7 @@ async def test_background_fetches_stay_within_their_budget(
     assert len(lots) - len(known._waiting()) == holders.ASKED_AT_ONCE
 
 
+@pytest.mark.slow
 async def test_an_idle_watcher_finds_an_offer_that_arrives_in_bulk(
     lane: Street, autojump_clock: object
 ) -> None:

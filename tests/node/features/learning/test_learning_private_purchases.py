@@ -80,6 +80,7 @@ async def test_a_third_party_does_not_count_one_buyers_repeated_private_requests
     assert not len(train(cem)[1].kinds)
 
 
+@pytest.mark.slow
 async def test_a_third_party_counts_a_sellers_private_sales_once_a_day_and_infers_no_local_demand(
     lane: Street,
 ) -> None:
@@ -95,6 +96,7 @@ async def test_a_third_party_counts_a_sellers_private_sales_once_a_day_and_infer
     assert not learned_by(cem).demand
 
 
+@pytest.mark.slow
 async def test_a_bystander_learns_demand_and_asking_prices_but_no_buyers(lane: Street) -> None:
     *sellers, dan, eve = await lane.start_connected("ann", "ben", "cem", "dan", "eve")
     for seller, minor in zip(sellers, (300, 400, 500), strict=True):
@@ -112,6 +114,7 @@ async def test_a_bystander_learns_demand_and_asking_prices_but_no_buyers(lane: S
     assert demand_seen_by(dan) == 0
 
 
+@pytest.mark.slow
 async def test_a_seller_learns_demand_and_recommendations_from_its_own_private_sales(
     lane: Street,
 ) -> None:

@@ -12,6 +12,7 @@ from passby.node.trust.reputation import rate
 __all__ = ["lane"]
 
 
+@pytest.mark.slow
 async def test_only_the_latest_rating_decides_whether_a_seller_counts_as_poorly_rated(
     lane: Street,
 ) -> None:

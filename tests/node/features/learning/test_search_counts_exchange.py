@@ -69,6 +69,7 @@ def test_search_counts_are_shared_only_after_their_period_ends_and_with_unchangi
     assert own.told() == b""  # the counting period is now too old to share
 
 
+@pytest.mark.slow
 async def test_peers_learn_the_searched_categories_but_no_search_terms(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

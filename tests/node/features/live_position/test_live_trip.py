@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 import trio
 from tests.node.features.live_position.phones import location, web_client
 from tests.node.features.live_position.test_motion import METRE
@@ -10,6 +11,8 @@ from tests.private_state import stored_bytes
 
 from passby.node.features.live_position.owntracks import MESSAGES_BURST
 from passby.node.features.rides.api import RidesFeature
+
+pytestmark = pytest.mark.slow
 
 
 def south_of_offer(metres: float) -> tuple[float, float]:

@@ -36,6 +36,7 @@ def stored_mail(household):
     return household.node.mailbox_server.room.all()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
 async def test_a_question_and_its_reply_each_arrive_once_between_users_never_online_together(
@@ -75,6 +76,7 @@ async def test_a_peer_that_stores_a_message_for_an_offline_user_delivers_it_afte
         assert message_states(ben, lot) == ["sent"]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_message_is_stored_by_a_limited_number_of_peers_including_the_always_on_node(
     world, ann, ben
@@ -105,6 +107,7 @@ async def test_a_stored_message_reaches_its_recipient_through_an_intermediate_pe
     assert received_texts(ann, lot) == ["How old is it?"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @pytest.mark.parametrize("is_accepted", [True, False])
 @simulated_test
@@ -133,6 +136,7 @@ async def test_a_peer_that_stores_a_message_cannot_lie_about_whether_the_recipie
         assert message_states(ben, lot) == ["sent" if is_accepted else "refused"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
 async def test_cancelling_a_trade_withdraws_the_sellers_undelivered_pickup_address(
@@ -157,6 +161,7 @@ async def test_a_node_that_has_opted_out_stores_no_messages_for_other_users(worl
     assert (message_states(ben, lot), stored_mail(world.hub)) == (["waiting"], [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
 async def test_the_delivery_status_of_a_trade_request_goes_from_waiting_to_held_to_sent(
@@ -180,6 +185,7 @@ async def test_the_delivery_status_of_a_trade_request_goes_from_waiting_to_held_
         assert delivery() == "sent"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
 async def test_the_buyer_gets_no_pickup_address_if_the_seller_changes_it_and_then_cancels(
@@ -198,6 +204,7 @@ async def test_the_buyer_gets_no_pickup_address_if_the_seller_changes_it_and_the
         assert notification_texts(ben) == ["Ann cancelled your reservation of “Brake fluid DOT 4”."]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
 async def test_many_trade_requests_to_an_offline_seller_leave_mail_quota_for_a_chat_message(
@@ -282,6 +289,7 @@ async def test_a_stalled_neighbour_does_not_delay_a_connected_recipient(world, a
         assert received_texts(ann, lot) == ["How old is it?"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
 async def test_a_blocked_buyer_sees_the_request_as_delivered_until_a_chat_message_is_refused(

@@ -133,6 +133,7 @@ async def test_a_sender_without_peers_dials_the_mailbox_and_then_disconnects(lan
     await eventually(lambda: states(ben, trade) == ["held", "held"])
 
 
+@pytest.mark.slow
 async def test_stored_mail_survives_a_restart_of_the_holder(lane: Street, tmp_path: Path) -> None:
     ann, ben, hal, trade = await trade_with_mailbox(lane)
     hal.private = PrivateData(mail_path=tmp_path / "mail", served_path=tmp_path / "served.json")
@@ -284,6 +285,7 @@ async def test_a_delivered_message_cannot_be_withdrawn(lane: Street) -> None:
     await eventually(lambda: states(ben, trade) == ["sent"])
 
 
+@pytest.mark.slow
 async def test_trade_entries_reach_an_offline_party_by_sync_from_any_peer(lane: Street) -> None:
     ann, ben, hal = await lane.start_connected("ann", "ben", "hal")
     lot = await ann.list()

@@ -112,6 +112,7 @@ def test_the_advertised_download_size_is_correct() -> None:
     assert HUB.fetched == FETCHED
 
 
+@pytest.mark.slow
 def test_dropped_connections_and_a_busy_server_are_retried(
     hub: Hub, file: Path, pauses: list[float]
 ) -> None:
@@ -122,6 +123,7 @@ def test_dropped_connections_and_a_busy_server_are_retried(
     assert pauses == [1] * 7 + [2, 7, 8, 8]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("step", "cause"), [(0, Failed.INTERRUPTED), (429, Failed.BUSY)])
 def test_a_download_gives_up_after_repeated_failures_and_the_next_attempt_resumes_it(
     hub: Hub, file: Path, step: int, cause: Failed
@@ -146,6 +148,7 @@ def test_a_mirror_without_range_support_works(hub: Hub, file: Path) -> None:
     assert is_complete(file)
 
 
+@pytest.mark.slow
 def test_a_download_with_a_wrong_checksum_fails_and_the_next_attempt_starts_over(
     hub: Hub, file: Path
 ) -> None:

@@ -140,6 +140,7 @@ async def subscriber(lane: Street, **interval: int) -> tuple[Household, Owner, O
     return volt, owner, bottle, await offer_refills(volt, **interval)
 
 
+@pytest.mark.slow
 async def test_a_refill_subscription_is_not_revealed_to_a_distant_maker_until_the_user_orders(
     lane: Street, autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from itertools import pairwise
 
+import pytest
 from tests.node.features.routes.travellers import now_ms, simulated_test
 from tests.private_state import stored_bytes
 
@@ -43,6 +44,7 @@ def test_a_position_jump_changes_subscribed_areas_after_a_delay_and_old_areas_ex
     assert not areas.update([], LINGER_MS + 1_000)
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_ride_from_a_live_position_is_saved_to_disk_only_if_it_has_published_listings(
     driver, seller

@@ -340,6 +340,7 @@ async def test_a_ride_is_removed_as_soon_as_it_is_over(
     assert running.upcoming() == []
 
 
+@pytest.mark.slow
 async def test_a_new_day_brings_the_next_trip_of_a_saved_route_into_view(
     running: Rides, autojump_clock: object
 ) -> None:

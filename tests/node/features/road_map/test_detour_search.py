@@ -37,6 +37,7 @@ def stop(found, place, window=None, resolution=8):
     return found.meeting(cell_at(*place, resolution), 0, window)
 
 
+@pytest.mark.slow
 def test_a_river_stops_cars_but_not_walkers_with_a_footbridge(built_map):
     by_car = table(built_map)
     assert by_car.length_m == pytest.approx(4_448, abs=5)

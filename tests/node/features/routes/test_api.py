@@ -9,6 +9,8 @@ from tests.node.features.routes.travellers import FLUID, START, monday, price, s
 from passby.node.features.routes.api import RoutesFeature
 from passby.node.features.routes.passers_by import is_passing_request
 
+pytestmark = pytest.mark.slow
+
 REQUEST = {**FLUID, "side": "request", "price": price(2000)}
 
 

@@ -9,6 +9,8 @@ from tests.node.features.routes.travellers import simulated_test
 
 from passby.protocol.errors import LocalError
 
+pytestmark = pytest.mark.slow
+
 
 async def passings(driver, lot):
     return (await driver.get(f"/v1/pickups/{lot}"))["passings"]

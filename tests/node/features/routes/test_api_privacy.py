@@ -31,6 +31,7 @@ def sent(monkeypatch):
     return capture_traffic(monkeypatch)
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_no_route_point_or_position_is_sent_to_peers(driver, seller, sent):
     places = [

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from unittest.mock import patch
 
+import pytest
 import trio
 from tests.node.features.routes.travellers import OFF_ROUTE, START, price, simulated_test
 
 from passby.geo import route_corridor
 from passby.node.features.routes import matching
 from passby.node.features.routes.api import RoutesFeature
+
+pytestmark = pytest.mark.slow
 
 NEAR_MISS = {"lat": 52.2629, "lon": 5.1019}
 """Just beyond the detour limit, so that only the full computation can reject it."""

@@ -9,6 +9,7 @@ from tests.node.features.routes.travellers import FLUID, HOUR_MS, now_ms, price,
 DAY_MS = 24 * HOUR_MS
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_stranger_causes_at_most_ten_notifications_a_day_even_by_relisting(
     driver, seller, stranger
@@ -33,6 +34,7 @@ async def test_a_stranger_causes_at_most_ten_notifications_a_day_even_by_relisti
     assert len(await driver.notified()) == 12
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_strangers_route_requests_cause_at_most_ten_notifications_a_day_for_a_seller(
     driver, seller, stranger

@@ -26,6 +26,7 @@ async def ready(driver):
     await trio.sleep(10)
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_route_match_is_notified_within_five_seconds_with_the_price_at_pickup_time(
     driver, seller
@@ -48,6 +49,7 @@ async def test_a_route_match_is_notified_within_five_seconds_with_the_price_at_p
     )
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_listing_causes_one_notification_despite_edits_new_searches_new_routes_and_restarts(
     driver, seller
@@ -66,6 +68,7 @@ async def test_a_listing_causes_one_notification_despite_edits_new_searches_new_
     assert await driver.notices() == first
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [1, 400])
 @simulated_test
 async def test_a_listing_published_while_the_node_was_off_is_notified(driver, seller, count):
@@ -80,6 +83,7 @@ async def test_a_listing_published_while_the_node_was_off_is_notified(driver, se
     assert await driver.notified() == [lot]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("last", ["route", "search", "request"])
 @simulated_test
 async def test_an_existing_listing_is_notified_when_it_becomes_a_match(driver, seller, last):
@@ -95,6 +99,7 @@ async def test_an_existing_listing_is_notified_when_it_becomes_a_match(driver, s
     assert await driver.notified() == [lot]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_offers_that_are_off_route_unavailable_or_not_a_match_cause_no_notification(
     driver, seller
@@ -118,6 +123,7 @@ async def test_offers_that_are_off_route_unavailable_or_not_a_match_cause_no_not
     assert await driver.notified() == [control]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_an_unseen_notification_is_retracted_when_its_listing_is_closed(driver, seller):
     await ready(driver)
@@ -128,6 +134,7 @@ async def test_an_unseen_notification_is_retracted_when_its_listing_is_closed(dr
     assert await driver.notified() == [other]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_notification_suggests_the_first_trip_with_enough_notice_and_a_suitable_price(
     driver, seller
@@ -164,6 +171,7 @@ async def test_one_off_rides_and_learnt_commutes_are_matched_too(driver, seller,
     assert await driver.notified() == [lot]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_match_near_home_gets_one_notification_not_two(driver, seller):
     await ready(driver)
@@ -172,6 +180,7 @@ async def test_a_match_near_home_gets_one_notification_not_two(driver, seller):
     assert [notice["kind"] for notice in await driver.notices("route", "wish")] == ["route"]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_deleted_route_is_no_longer_watched(driver, seller):
     await driver.search()

@@ -8,6 +8,8 @@ import pytest
 import trio
 from tests.node.features.routes.travellers import FLUID, START, price, simulated_test
 
+pytestmark = pytest.mark.slow
+
 REQUEST = {**FLUID, "side": "request", "price": price(2000)}
 
 

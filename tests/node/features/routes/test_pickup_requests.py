@@ -46,6 +46,7 @@ async def trades(home):
     return (await home.get("/v1/trades"))["trades"]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_requesting_a_fixed_price_pickup_twice_proposes_only_one_trade(driver, seller):
     lot = await offered(driver, seller)
@@ -62,6 +63,7 @@ async def test_requesting_a_fixed_price_pickup_twice_proposes_only_one_trade(dri
     assert "[" not in asked["text"]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_the_pickup_time_is_kept_when_the_seller_lowers_the_price(driver, seller):
     lot = await offered(driver, seller)
@@ -74,6 +76,7 @@ async def test_the_pickup_time_is_kept_when_the_seller_lowers_the_price(driver, 
         assert (new["legs"][0]["total_minor"], new["pickup_ms"]) == (500, monday(17, 40))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("restart", [False, True])
 @pytest.mark.usefixtures("older_seller")
 @simulated_test
@@ -98,6 +101,7 @@ async def test_the_trade_is_confirmed_automatically_when_the_seller_accepts_the_
     assert [notice["kind"] for notice in await driver.notices("price", "yes")] == ["yes"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("older_seller")
 @simulated_test
 async def test_a_sellers_counter_offer_notifies_the_driver_and_is_not_accepted_automatically(
@@ -112,6 +116,7 @@ async def test_a_sellers_counter_offer_notifies_the_driver_and_is_not_accepted_a
     assert len(await driver.notices("price")) == 1
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_driver_can_request_a_pickup_on_a_later_trip_instead_of_the_next_one(
     driver, seller
@@ -125,6 +130,7 @@ async def test_a_driver_can_request_a_pickup_on_a_later_trip_instead_of_the_next
     assert chosen["passings"] == [passings[2]]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_pickup_request_is_refused_if_the_offer_has_changed_or_is_off_the_route(
     driver, seller
@@ -141,6 +147,7 @@ async def test_a_pickup_request_is_refused_if_the_offer_has_changed_or_is_off_th
     assert await trades(driver) == []
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_pickup_request_is_refused_if_less_is_available_than_the_driver_saw(driver, seller):
     lot = await offered(driver, seller, amount=300)
@@ -149,6 +156,7 @@ async def test_a_pickup_request_is_refused_if_less_is_available_than_the_driver_
     assert (await driver.post(f"/v1/pickups/{lot}/request", amount=300))["trade"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("amount", "is_cancelled"), [(473, True), (300, False)])
 @pytest.mark.usefixtures("older_seller")
 @simulated_test
@@ -166,6 +174,7 @@ async def test_an_accepted_bid_starts_no_trade_after_a_cancelled_or_different_di
     assert [trade["id"] for trade in await trades(driver)] == [direct["id"]]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("older_seller")
 @simulated_test
 async def test_an_accepted_bid_replaces_a_more_expensive_request_for_the_same_amount(
@@ -183,6 +192,7 @@ async def test_an_accepted_bid_replaces_a_more_expensive_request_for_the_same_am
     assert (new["state"], new["legs"][0]["total_minor"]) == ("CONFIRMED", 236)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_late", [False, True])
 @simulated_test
 async def test_the_pickup_address_gets_its_own_notification_only_if_sent_after_acceptance(
@@ -202,6 +212,7 @@ async def test_the_pickup_address_gets_its_own_notification_only_if_sent_after_a
     assert commands == [f"passby trade show {trade[:8]}"] * is_late
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_request_for_an_offer_with_a_falling_price_uses_the_price_at_pickup_time(
     driver, seller
@@ -219,6 +230,7 @@ async def test_a_request_for_an_offer_with_a_falling_price_uses_the_price_at_pic
     assert (trade["state"], trade["legs"][0]["total_minor"]) == ("CONFIRMED", 236)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("lowest", "state"), [(236, "CONFIRMED"), (237, "PROPOSED")])
 @simulated_test
 async def test_the_sellers_minimum_price_is_compared_with_the_price_at_pickup_time(
@@ -231,6 +243,7 @@ async def test_the_sellers_minimum_price_is_compared_with_the_price_at_pickup_ti
     assert [trade["state"] for trade in await trades(driver)] == [state]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_request_priced_at_a_time_after_the_pickup_deadline_is_refused(driver, seller):
     lot = await offered(driver, seller, price=FALLING)
@@ -239,6 +252,7 @@ async def test_a_request_priced_at_a_time_after_the_pickup_deadline_is_refused(d
         await driver.post("/v1/trades", lot=lot, **times)
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_request_cannot_be_accepted_hours_after_the_driver_has_passed(driver, seller):
     lot = await offered(driver, seller)
@@ -273,6 +287,7 @@ async def test_the_purchase_preview_says_whether_the_purchase_will_be_public_or_
     assert await trades(driver) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["fixed price", "falling price", "published request"])
 @simulated_test
 async def test_a_third_party_cannot_identify_the_buyer_of_a_pickup_along_a_route(
@@ -304,6 +319,7 @@ async def test_a_third_party_cannot_identify_the_buyer_of_a_pickup_along_a_route
     assert_hidden(*nodes, bytes.fromhex(trade), *hidden)
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_pickup_request_is_refused_if_the_offer_stops_allowing_private_purchases(
     driver, seller, monkeypatch

@@ -49,6 +49,7 @@ async def pair(tmp_path: Path, nursery: trio.Nursery) -> AsyncIterator[Pair]:
     await mira.stop()
 
 
+@pytest.mark.slow
 async def test_a_compatible_part_is_notified_once_despite_a_saved_search_an_edit_and_a_restart(
     autojump_clock: object, pair: Pair
 ) -> None:
@@ -76,6 +77,7 @@ async def test_own_offers_requests_and_parts_for_models_not_owned_cause_no_notif
     assert (await notifications(jonas), await notifications(mira)) == ([], [])
 
 
+@pytest.mark.slow
 async def test_compatible_offers_are_notified_after_a_restart_or_once_the_appliance_is_added(
     autojump_clock: object, pair: Pair
 ) -> None:

@@ -35,6 +35,7 @@ async def inventory(home: VirtualHome) -> list[str]:
     return sorted(item["product"]["name"] for item in items)
 
 
+@pytest.mark.slow
 async def test_migration_keeps_ids_merges_duplicates_and_can_be_repeated(
     autojump_clock: object, tmp_path: Path, nursery: trio.Nursery
 ) -> None:

@@ -211,6 +211,7 @@ async def test_a_repeated_old_reading_is_counted_at_most_once(tmp_path: Path, cl
         sensors.close()
 
 
+@pytest.mark.slow
 def test_a_very_busy_sensor_does_not_evict_other_sensors_readings(tmp_path: Path) -> None:
     store = SeriesStore(tmp_path / "series.db")
     store.add([KeptReading(1, at, 1.0) for at in range(50_000)])

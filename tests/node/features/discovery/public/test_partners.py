@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 import trio
 from tests.node.features.discovery.public.simulated_dht import SimulatedDht, SimulatedHome
 from tests.node.networks import MemoryNetworkFactory, eventually
@@ -18,6 +19,7 @@ from passby.protocol.sealed_box import BoxKey
 from passby.protocol.trade import TradeState
 
 
+@pytest.mark.slow
 async def test_trade_partners_connect_through_the_dht_even_if_they_need_no_more_peers(
     autojump_clock, monkeypatch
 ):

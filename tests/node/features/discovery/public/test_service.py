@@ -76,6 +76,7 @@ async def test_nodes_that_start_together_connect_before_searching_all_adjacent_c
         assert len(ann.keys(Message.GET_PROVIDERS)) < len(topics_around(HOME))
 
 
+@pytest.mark.slow
 async def test_a_node_that_has_been_alone_for_three_days_is_found_at_once_by_a_new_node(
     autojump_clock,
 ):
@@ -172,6 +173,7 @@ async def test_peers_whose_ip_addresses_both_change_announce_again_and_reconnect
         assert list(ann.neighbours) == [ben.peer_id]
 
 
+@pytest.mark.slow
 async def test_a_missing_neighbour_in_another_area_is_found_by_its_peer_id(autojump_clock):
     ann, ben = pair(SimulatedDht(120), BERLIN)
     async with ben.running(), ann.running():
@@ -183,6 +185,7 @@ async def test_a_missing_neighbour_in_another_area_is_found_by_its_peer_id(autoj
         assert list(ann.neighbours) == [ben.peer_id]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("address", ["/ip4/192.168.1.2/tcp/4411", "/ip4/90.9.9.9/tcp/4411"])
 async def test_a_provider_with_a_private_or_stale_address_is_looked_up_by_its_peer_id(
     address, autojump_clock

@@ -39,6 +39,7 @@ def events_of(*happened: tuple[ItemEventKind, int]) -> list[dict[str, Any]]:
     return events
 
 
+@pytest.mark.slow
 @given(item_histories())
 def test_an_item_history_round_trips_through_epcis(steps: list[LifeStep]) -> None:
     document = json.loads(json.dumps(epcis_document(steps, NOW_MS)))
