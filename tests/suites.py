@@ -22,7 +22,8 @@ _LONGEST = (
     *("test_web_crawl.py", "routers/", "test_i18n_completeness.py", "stateful/", "sim/", "crash/"),
     *("test_self_repair_random.py", "test_restart_after_upgrade.py", "test_demo.py"),
     *("mixed_versions/", "guest_hosting/"),
-    *("browser_accessibility.py", "browser_guests.py", "browser_trading_mobile.py"),
+    *("data_formats/", "test_daemon.py", "browser_accessibility.py", "browser_guests.py"),
+    *("browser_trading_mobile.py", "browser_trade.py", "browser_founding_story.py"),
 )
 
 

@@ -86,6 +86,7 @@ async def flood(world, number, victim):
         hub.pictures._held.introduced(network.peer_id, None)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("setup", [Setup.COMMUNITY])
 @simulated_test

@@ -457,6 +457,7 @@ async def test_malformed_and_oversized_mail_is_refused_and_not_stored(lane: Stre
     assert hal.participant.mailbox_server.room.all() == []
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_mail_storage_is_limited_in_total_per_mailbox_and_in_time(tmp_path: Path) -> None:
     now_ms = [1_800_000_000_000]

@@ -76,6 +76,7 @@ async def until_publishing_ends(
                 await trio.lowlevel.checkpoint()
 
 
+@pytest.mark.long
 async def test_attack_02_the_node_withstands_gossip_in_non_canonical_msgpack(both: Pair) -> None:
     first = genesis(FORGER, machine_clock() - 60_000)
     async with attacker(both, "non-canonical") as network, both.withstands():
@@ -91,6 +92,7 @@ async def test_attack_05_the_node_withstands_the_endless_replay_of_one_entry(bot
         await until_publishing_ends(network, both, lambda: again)
 
 
+@pytest.mark.long
 async def test_attack_15_the_node_withstands_the_chains_of_500_sybil_authors(both: Pair) -> None:
     crowd = [sybil(f"sybil {number}") for number in range(500)]
     chains = {author.public: author.records for author in crowd}
@@ -116,6 +118,7 @@ async def test_attack_15_the_node_withstands_the_chains_of_500_sybil_authors(bot
         assert asked == len(heads)
 
 
+@pytest.mark.long
 async def test_attack_17_a_peer_that_floods_proofs_about_unknown_authors_is_disconnected(
     both: Pair,
 ) -> None:

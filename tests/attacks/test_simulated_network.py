@@ -42,6 +42,8 @@ from passby.protocol.gossip_topics import topic_for
 from passby.protocol.keys import SigningKey, is_point, verify
 from passby.protocol.trade import TradeState
 
+pytestmark = pytest.mark.long
+
 FORGER = SigningKey(b"forger" + bytes(26))
 TOPIC = topic_for(topic_cell(HOME))
 TOWN = 10

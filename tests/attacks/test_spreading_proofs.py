@@ -224,6 +224,7 @@ def test_proof_of_an_earlier_fork_moves_the_point_where_all_nodes_freeze_the_cha
     run_on_line_topology(scenario)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 def test_every_fork_seen_by_honest_nodes_is_proven_to_all_on_a_lossy_network(

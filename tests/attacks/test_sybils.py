@@ -106,6 +106,7 @@ def gossip(to: Household, record: Record, sender: str) -> GossipVerdict:
     return to.participant.gossip._judge(TOPIC, encode_record(record), sender)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_a_flood_of_sybils_leaves_honest_listings_visible(
     both: Street, small_quota: int

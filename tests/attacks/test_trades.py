@@ -140,6 +140,7 @@ async def test_proposals_by_strangers_do_not_crowd_out_a_confirmed_trade(lane: S
     assert trade in [found.id for found in ann.participant.trading.trade_service.open_trades()]
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_a_flood_of_proposals_by_one_stranger_does_not_displace_those_of_other_buyers(
     lane: Street,

@@ -145,7 +145,10 @@ def screens(home: LocalNode, most: int = 2) -> list[str]:
     ]
 
 
-@pytest.mark.parametrize(("theme", "width"), [("light", WIDTHS[0]), ("dark", WIDTHS[-1])])
+@pytest.mark.parametrize(
+    ("theme", "width"),
+    [("light", WIDTHS[0]), pytest.param("dark", WIDTHS[-1], marks=pytest.mark.long)],
+)
 def test_no_screen_has_an_accessibility_violation_or_overflows_horizontally(
     browser: Browser, street: list[LocalNode], theme: str, width: int
 ) -> None:
@@ -166,6 +169,7 @@ def test_no_screen_has_an_accessibility_violation_or_overflows_horizontally(
     assert faults == []
 
 
+@pytest.mark.long
 def test_screens_stay_accessible_and_fit_with_many_listings_and_unusual_names(
     browser: Browser, tmp_path: Path
 ) -> None:
@@ -186,6 +190,7 @@ def test_screens_stay_accessible_and_fit_with_many_listings_and_unusual_names(
     assert faults == []
 
 
+@pytest.mark.long
 def test_a_right_to_left_pseudolocale_with_longer_text_breaks_no_screen(
     browser: Browser, street: list[LocalNode]
 ) -> None:
@@ -201,6 +206,7 @@ def test_a_right_to_left_pseudolocale_with_longer_text_breaks_no_screen(
     assert faults == []
 
 
+@pytest.mark.long
 def test_the_poster_fits_one_printed_page_whatever_listings_it_shows(
     browser: Browser, street: list[LocalNode]
 ) -> None:

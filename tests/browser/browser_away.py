@@ -159,6 +159,7 @@ def _visit_sibling(phone: Page, world: Community) -> None:
     phone.context.clear_cookies(domain=f".{domain}")
 
 
+@pytest.mark.long
 def test_a_phone_away_from_home_requests_an_item_and_shows_the_pickup_code_offline(
     request: pytest.FixtureRequest, tmp_path: Path
 ) -> None:

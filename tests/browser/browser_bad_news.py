@@ -50,6 +50,7 @@ def test_a_cancellation_and_its_reason_reach_the_buyer(people):
     bo.expect_text("Reason from Anna: Changed my mind")
 
 
+@pytest.mark.long
 def test_a_sale_to_someone_else_reaches_the_waiting_buyer(people):
     anna, bo, third = people
     listing = publish_listing(anna, bo, "Desk", 500)
@@ -62,6 +63,7 @@ def test_a_sale_to_someone_else_reaches_the_waiting_buyer(people):
     expect(bo.page.locator("#make-offer")).to_have_count(0)
 
 
+@pytest.mark.long
 def test_a_request_is_hidden_from_the_sellers_pages_once_the_buyer_is_blocked(people):
     anna, _, third = people
     listing = publish_listing(anna, Person(third, None), "Vase", 500)

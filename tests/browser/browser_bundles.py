@@ -8,6 +8,8 @@ from tests.browser.browser_terms import PHONE, Person, publish_listing
 from tests.browser.street import connected_nodes, open_web_ui
 from tests.node.web.every_state import take_step
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture(scope="module")
 def people(browser, tmp_path_factory):

@@ -23,6 +23,7 @@ def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalNode]:
         yield homes[0]
 
 
+@pytest.mark.long
 def test_no_script_fails_on_any_kind_of_page(browser: Browser, anna: LocalNode) -> None:
     opened: set[str] = set()
     with open_web_ui(browser, anna, locale="de-DE") as page:

@@ -36,6 +36,7 @@ def cast(tmp_path: Path) -> Iterator[Cast]:
         guard.dismiss()
 
 
+@pytest.mark.long
 def test_the_demo_driver_requests_an_offer_with_one_tap_and_gets_the_sellers_address(
     browser: Browser, cast: Cast, tmp_path: Path
 ) -> None:

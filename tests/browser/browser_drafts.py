@@ -6,6 +6,7 @@ from io import BytesIO
 from typing import Any
 from urllib.parse import urljoin
 
+import pytest
 from PIL import Image
 from playwright.sync_api import Browser, FilePayload, Locator, Page, expect
 from tests.browser.browser_listing import PHONE, check
@@ -104,6 +105,7 @@ def test_listing_draft_survives_navigation_and_validation_errors_until_it_is_pub
         assert page.evaluate(STORED) == ["passby-draft-photos"]
 
 
+@pytest.mark.long
 def test_draft_of_a_prefilled_form_is_restored_and_can_be_discarded(
     browser: Browser, street: list[LocalNode]
 ) -> None:
@@ -120,6 +122,7 @@ def test_draft_of_a_prefilled_form_is_restored_and_can_be_discarded(
         assert page.evaluate(STORED) == []
 
 
+@pytest.mark.long
 def test_the_form_for_a_wanted_listing_keeps_its_draft(
     browser: Browser, street: list[LocalNode]
 ) -> None:
@@ -137,6 +140,7 @@ def test_the_form_for_a_wanted_listing_keeps_its_draft(
         assert page.evaluate(STORED) == []
 
 
+@pytest.mark.long
 def test_saving_a_restored_draft_of_a_listing_edit_keeps_a_quantity_changed_in_the_meantime(
     browser: Browser, street: list[LocalNode]
 ) -> None:
@@ -155,6 +159,7 @@ def test_saving_a_restored_draft_of_a_listing_edit_keeps_a_quantity_changed_in_t
         assert page.evaluate(STORED) == []
 
 
+@pytest.mark.long
 def test_unsent_message_stays_with_its_listing_until_it_is_sent(
     browser: Browser, street: list[LocalNode]
 ) -> None:
@@ -199,6 +204,7 @@ def test_signing_out_deletes_drafts_even_if_another_tab_is_open(
         expect(other.get_by_label("Title")).to_have_value("")
 
 
+@pytest.mark.long
 def test_photos_are_added_one_by_one_reordered_and_removed(
     browser: Browser, street: list[LocalNode]
 ) -> None:
@@ -235,6 +241,7 @@ def test_photos_are_added_one_by_one_reordered_and_removed(
         assert colours_of(own_listing(street[0], "Vase")) == ["blue", "lime", "red"]
 
 
+@pytest.mark.long
 def test_condition_filter_and_sort_order_are_kept_after_returning_from_a_search_result(
     browser: Browser, street: list[LocalNode]
 ) -> None:

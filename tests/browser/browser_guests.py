@@ -250,6 +250,7 @@ def test_a_guests_browser_encrypts_the_recovery_phrase_and_keeps_an_unsent_listi
         expect(page.get_by_label("Quick fill")).to_have_value("")
 
 
+@pytest.mark.long
 def test_every_browser_reminds_a_guest_until_the_recovery_phrase_is_confirmed(
     browser: Browser, hosts: tuple[Operator, Operator]
 ) -> None:
@@ -287,6 +288,7 @@ def test_every_browser_reminds_a_guest_until_the_recovery_phrase_is_confirmed(
         expect(safari.get_by_text("The copy you wrote down is the only one.")).to_be_visible()
 
 
+@pytest.mark.long
 def test_a_recovery_phrase_confirmed_at_sign_up_triggers_no_reminder(
     browser: Browser, hosts: tuple[Operator, Operator]
 ) -> None:
@@ -305,6 +307,7 @@ def agreed(page: Page, bos: Page, bo: LocalNode, thing: str) -> None:
     bo.wait_for_state(trade, "CONFIRMED")
 
 
+@pytest.mark.long
 def test_every_guest_continues_an_open_trade_on_a_new_host_when_the_old_one_is_gone(
     browser: Browser, hosts: tuple[Operator, Operator], bo: LocalNode, tmp_path: Path
 ) -> None:
@@ -421,6 +424,7 @@ def is_revoked(home: LocalNode, device: str) -> bool:
     return home.get("/v1/ledger/log", author=device, limit=1)["sealed_at"] is not None
 
 
+@pytest.mark.long
 def test_a_device_revocation_that_the_host_withholds_takes_effect_through_another_neighbour(
     browser: Browser, hosts: tuple[Operator, Operator], bo: LocalNode
 ) -> None:
@@ -460,6 +464,7 @@ def test_a_device_revocation_that_the_host_withholds_takes_effect_through_anothe
         assert_unsent(words, sent)
 
 
+@pytest.mark.long
 def test_a_guest_is_warned_of_an_imprecise_postcode_before_the_account_is_created(
     browser: Browser, hosts: tuple[Operator, Operator]
 ) -> None:

@@ -143,6 +143,7 @@ def test_the_seller_photographs_the_pickup_qr_code_to_hand_over_to_an_offline_bu
     expect(phones[0].locator("#review")).to_contain_text("Solid bench.")
 
 
+@pytest.mark.long
 def test_a_borrower_scans_the_return_code_with_the_camera(
     browser: Browser, street: list[LocalNode], phones: tuple[Page, Page]
 ) -> None:
@@ -177,6 +178,7 @@ def test_a_borrower_scans_the_return_code_with_the_camera(
     expect(anna.locator("#pickup-code")).to_have_count(0)
 
 
+@pytest.mark.long
 def test_suggesting_another_pickup_day_keeps_the_time_that_the_other_party_suggested(
     street: list[LocalNode], phones: tuple[Page, Page]
 ) -> None:

@@ -12,7 +12,9 @@ from tests.browser.street import open_web_ui, reload
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 
-@pytest.mark.parametrize("way", ["clicks", "keys", "no script"])
+@pytest.mark.parametrize(
+    "way", ["clicks", *(pytest.param(way, marks=pytest.mark.long) for way in ("keys", "no script"))]
+)
 def test_half_a_bottle_given_to_a_neighbour_appears_in_their_items_with_its_history(
     browser: Browser, street: list[LocalNode], way: str
 ) -> None:

@@ -6,6 +6,7 @@ from datetime import date, timedelta
 from io import BytesIO
 from urllib.parse import urljoin
 
+import pytest
 from PIL import Image
 from playwright.sync_api import Browser, FilePayload, Page, expect
 from tests.browser.axe import run_axe
@@ -101,6 +102,7 @@ def test_a_listing_priced_per_kg_can_be_published_requested_with_a_total_and_edi
         anna.wait_for_url("**/things*")
 
 
+@pytest.mark.long
 def test_the_deposit_of_a_loan_is_shown_in_the_preview_and_on_the_published_listing(
     browser: Browser, street: list[LocalNode]
 ) -> None:
@@ -117,6 +119,7 @@ def test_the_deposit_of_a_loan_is_shown_in_the_preview_and_on_the_published_list
         expect(page.locator("#loan")).to_contain_text("€20 deposit")
 
 
+@pytest.mark.long
 def test_a_quick_fill_listing_is_published_once_even_if_the_preview_response_is_empty(
     browser: Browser, street: list[LocalNode]
 ) -> None:

@@ -68,6 +68,7 @@ def test_a_sellers_acceptance_appears_on_the_buyers_page_without_a_reload(
         expect(tabs[-1].get_by_text(ASKED)).to_have_count(0)
 
 
+@pytest.mark.long
 def test_listings_appear_after_joining_a_neighbour(browser: Browser, tmp_path: Path) -> None:
     with connected_nodes(tmp_path, "Anna") as (anna,), connected_nodes(tmp_path, "Bo") as (bo,):
         offer(anna, "Kite")
@@ -79,6 +80,7 @@ def test_listings_appear_after_joining_a_neighbour(browser: Browser, tmp_path: P
             expect(page.get_by_role("heading", name="Welcome to passby")).to_have_count(0)
 
 
+@pytest.mark.long
 def test_a_live_update_refreshes_all_sections_of_a_page_with_one_request(
     browser: Browser, street: list[LocalNode]
 ) -> None:
@@ -124,6 +126,7 @@ def test_typed_text_survives_live_updates(
         expect(field).to_be_focused()
 
 
+@pytest.mark.long
 def test_a_listing_page_keeps_its_content_when_the_seller_closes_the_listing(
     browser: Browser, street: list[LocalNode]
 ) -> None:
@@ -139,6 +142,7 @@ def test_a_listing_page_keeps_its_content_when_the_seller_closes_the_listing(
         expect(page.locator("#price")).to_contain_text("Free")
 
 
+@pytest.mark.long
 def test_each_of_eight_tabs_is_up_to_date_when_brought_to_the_front(
     browser: Browser, street: list[LocalNode]
 ) -> None:

@@ -219,6 +219,7 @@ def test_a_guest_collects_an_item_offline_and_is_then_signed_out(
         host.stop()
 
 
+@pytest.mark.long
 def test_a_push_message_makes_the_app_cache_an_accepted_trade_for_use_on_a_stalled_connection(
     full_browser: Browser, street: list[LocalNode]
 ) -> None:
@@ -302,6 +303,7 @@ def test_messages_are_sent_once_across_reloads_tabs_lost_responses_and_a_restart
         expect(page.locator(".outbox")).to_have_count(0)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("host", ["127.0.0.1", LAN_NAME])
 def test_a_page_works_if_the_signal_is_lost_just_after_its_html_has_arrived(browser, street, host):
     anna, bo = street
@@ -312,6 +314,7 @@ def test_a_page_works_if_the_signal_is_lost_just_after_its_html_has_arrived(brow
         write_as_the_signal_fails(page, network, trade, "none")
 
 
+@pytest.mark.long
 def test_pickup_image_with_non_latin_text_and_message_queue_both_work_over_plain_http(
     browser: Browser, street: list[LocalNode], tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
@@ -389,6 +392,7 @@ def test_revoking_a_session_clears_every_tab_and_the_back_button_reveals_nothing
         assert wait_for("the message", lambda: chat(bo, trade)) == ["Sent"]
 
 
+@pytest.mark.long
 def test_signing_out_drops_the_saved_trades_but_a_link_from_another_site_does_not(
     browser: Browser, street: list[LocalNode]
 ) -> None:
@@ -413,6 +417,7 @@ def test_signing_out_drops_the_saved_trades_but_a_link_from_another_site_does_no
         assert session not in str(bo.get("/v1/passes")["passes"])
 
 
+@pytest.mark.long
 def test_the_install_app_button_appears_if_the_browser_supports_it_until_the_user_declines(
     browser: Browser, street: list[LocalNode]
 ) -> None:

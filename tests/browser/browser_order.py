@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import date, timedelta
 
+import pytest
 from playwright.sync_api import expect
 from tests.browser.browser_terms import Person, people  # noqa: F401 - a fixture
 from tests.node.web.every_state import take_step
@@ -13,6 +14,7 @@ from passby.node.lab.demo.local_cluster import wait_for
 TODAY = date.today()  # noqa: DTZ011 - the pickers use local dates
 
 
+@pytest.mark.long
 def test_a_set_of_chairs_can_only_be_requested_whole_until_the_seller_allows_splitting(
     people: tuple[Person, Person],  # noqa: F811
 ) -> None:
@@ -45,6 +47,7 @@ def test_a_set_of_chairs_can_only_be_requested_whole_until_the_seller_allows_spl
     anna.check_page()
 
 
+@pytest.mark.long
 def test_a_typed_price_is_treated_as_the_total_until_per_kg_is_selected(
     people: tuple[Person, Person],  # noqa: F811
 ) -> None:

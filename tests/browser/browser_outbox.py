@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from playwright.sync_api import Browser, Route, expect
 from tests.browser.browser_offline import WAITING, agreed, chat, go, write
 from tests.browser.street import connected_nodes, open_web_ui
@@ -11,6 +12,7 @@ from tests.browser.street import connected_nodes, open_web_ui
 from passby.node.lab.demo.local_cluster import wait_for
 
 
+@pytest.mark.long
 def test_a_message_that_keeps_failing_shows_the_error_and_does_not_block_later_messages(
     browser: Browser, tmp_path: Path
 ) -> None:

@@ -64,6 +64,7 @@ def test_an_offer_is_created_from_a_photo_after_consenting_to_the_model_download
         assert (lot["name"], lot["category"], len(lot["pictures"])) == ("Football", "sports", 1)
 
 
+@pytest.mark.long
 def test_an_item_is_recognised_even_if_the_browser_cannot_downscale_the_photo(
     browser: Browser, tmp_path: Path
 ) -> None:
@@ -87,6 +88,7 @@ def test_an_item_is_recognised_even_if_the_browser_cannot_downscale_the_photo(
             )
 
 
+@pytest.mark.long
 def test_a_failed_model_download_is_reported_and_the_listing_form_stays_usable(
     browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -26,6 +26,8 @@ from tests.shell import run_passby
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 from passby.node.lab.demo.trade_scenes import offer_with_photos
 
+pytestmark = pytest.mark.long
+
 RENDERED: Final = """document.fonts.status == "loaded"
     && [...document.images].every((image) => image.complete
         || !image.checkVisibility() || image.getBoundingClientRect().top > innerHeight)"""

@@ -7,6 +7,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
+import pytest
 from playwright.sync_api import Browser, Locator, expect
 from tests.browser.browser_street_map import PHONE, agree, check, go
 from tests.browser.street import TIMEOUT_MS, open_web_ui
@@ -35,6 +36,7 @@ def destination(node: LocalNode) -> tuple[str, tuple[float, float]]:
     return place["name"], (round(place["latitude"], 5), round(place["longitude"], 5))
 
 
+@pytest.mark.long
 def test_setup_warns_that_a_postcode_is_imprecise_and_accepts_the_phones_gps_location(
     browser: Browser, tmp_path: Path
 ) -> None:
@@ -101,6 +103,7 @@ def test_a_route_destination_is_found_by_street_name_and_adjusted_by_clicking_th
     assert destination(anna)[1] == pin
 
 
+@pytest.mark.long
 def test_an_unrecognised_route_destination_can_be_corrected_without_javascript(
     browser: Browser, street: list[LocalNode]
 ) -> None:
@@ -125,6 +128,7 @@ def test_an_unrecognised_route_destination_can_be_corrected_without_javascript(
     assert destination(bo)[1] == pin
 
 
+@pytest.mark.long
 def test_the_home_location_in_settings_can_be_moved_with_the_keyboard(
     browser: Browser, street: list[LocalNode]
 ) -> None:

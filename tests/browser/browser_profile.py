@@ -6,6 +6,7 @@ import re
 from contextlib import ExitStack
 from pathlib import Path
 
+import pytest
 from playwright.sync_api import Browser, expect
 from tests.browser.browser_settings import HERE, PHONE, check_page
 from tests.browser.street import TIMEOUT_MS, open_web_ui
@@ -72,6 +73,7 @@ def test_a_review_is_shown_on_the_profile_and_can_be_answered(
         check_page(page, "person")
 
 
+@pytest.mark.long
 def test_settings_save_quiet_hours_and_the_join_form_keeps_an_invalid_link_for_editing(
     browser: Browser, street: list[LocalNode]
 ) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from playwright.sync_api import Browser, expect
 from tests.browser.street import open_web_ui, reload
 from tests.node.features.push.push_service import PushedBrowser, push_service
@@ -116,6 +117,7 @@ def test_a_subscribed_browser_shows_a_push_notification(
         assert anna.get("/v1/phones")["told"] == []
 
 
+@pytest.mark.long
 def test_safari_users_see_why_push_notifications_cannot_be_turned_on(
     full_browser: Browser, street: list[LocalNode]
 ) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from playwright.sync_api import Browser, expect
 from tests.browser.browser_drafts import go
 from tests.browser.browser_listing import PHONE
@@ -12,6 +13,7 @@ from passby.node.lab.demo.local_cluster import LocalNode
 RESTORED = "We’ve restored your draft."
 
 
+@pytest.mark.long
 def test_route_drafts_are_restored_until_they_are_saved(
     browser: Browser, street: list[LocalNode]
 ) -> None:

@@ -96,6 +96,7 @@ def test_a_new_user_who_enters_an_invite_link_in_setup_sees_the_inviters_listing
             run_passby("--home", str(home), "down")
 
 
+@pytest.mark.long
 def test_a_photo_added_to_an_offer_appears_in_another_users_search_results(
     browser: Browser, ada: Operator, bo: LocalNode
 ) -> None:
@@ -157,6 +158,7 @@ def test_a_german_search_term_finds_english_listings_and_filters_apply_immediate
         expect(names.filter(has_text="Sofa")).to_have_count(0)
 
 
+@pytest.mark.long
 def test_an_invited_user_can_ask_about_a_listing_within_eight_clicks(
     browser: Browser, ada: Operator
 ) -> None:
@@ -178,6 +180,7 @@ def test_an_invited_user_can_ask_about_a_listing_within_eight_clicks(
         expect(page.get_by_role("link", name="Cleo")).to_be_visible()
 
 
+@pytest.mark.long
 def test_an_offered_inventory_item_shows_its_repair_history_to_other_users(
     browser: Browser, ada: Operator, bo: LocalNode
 ) -> None:
@@ -215,6 +218,7 @@ def test_a_search_alert_reports_a_matching_offer_without_publishing_a_request(
         expect(page.get_by_text("your alert: Alte Nähmaschine")).to_be_visible()
 
 
+@pytest.mark.long
 def test_a_refused_form_shows_an_error_on_screen(browser: Browser, bo: LocalNode) -> None:
     with open_web_ui(browser, bo, **PHONE) as page:
         for path, button, what in [
@@ -228,6 +232,7 @@ def test_a_refused_form_shows_an_error_on_screen(browser: Browser, bo: LocalNode
             expect(page.locator(".wrong").first).to_be_in_viewport()
 
 
+@pytest.mark.long
 def test_the_map_shows_the_users_location_and_the_places_that_they_save(
     browser: Browser, bo: LocalNode
 ) -> None:

@@ -89,6 +89,7 @@ def test_one_tap_switches_pages_commands_and_notifications_to_german(
         expect(page.get_by_role("heading", name="Settings")).to_be_visible()
 
 
+@pytest.mark.long
 def test_a_sellers_new_iban_reaches_the_buyer_of_an_already_confirmed_trade(
     browser: Browser, pair: tuple[Person, LocalNode]
 ) -> None:
@@ -116,6 +117,7 @@ def test_a_sellers_new_iban_reaches_the_buyer_of_an_already_confirmed_trade(
         wait_for("the account", lambda: "NL91ABNA0417164300" in str(bo.get(f"/v1/trades/{trade}")))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("device", "chosen"), [("light", "Dark"), ("dark", "Light")])
 def test_the_chosen_theme_overrides_the_system_theme(
     browser: Browser, pair: tuple[Person, LocalNode], device: str, chosen: str
@@ -212,6 +214,7 @@ def test_a_backup_restores_a_lost_node_on_a_new_computer(browser: Browser, tmp_p
         wait_for("both", lambda: len(now := offers_at(bo)) == 2 and lost not in now.values())
 
 
+@pytest.mark.long
 def test_restoring_a_backup_in_settings_replaces_a_running_nodes_data_and_keeps_the_old_ledger(
     browser: Browser, tmp_path: Path
 ) -> None:

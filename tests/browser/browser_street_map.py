@@ -100,6 +100,7 @@ def test_tiles_are_requested_only_after_consent_and_only_once(
         assert tiles.paths == downloaded
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("tiles")
 def test_the_map_keeps_its_zoom_on_a_live_update_and_clicking_an_area_opens_its_listings(
     browser: Browser, street: list[LocalNode]
@@ -131,6 +132,7 @@ def test_the_map_keeps_its_zoom_on_a_live_update_and_clicking_an_area_opens_its_
         expect(page.get_by_role("link", name="Teapot")).to_have_count(0)
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("tiles")
 def test_the_routes_page_and_the_listing_page_each_show_a_street_map(
     browser: Browser, street: list[LocalNode]
@@ -170,6 +172,7 @@ def test_the_routes_page_and_the_listing_page_each_show_a_street_map(
         expect(page).to_have_url(re.compile(f"cell={cell_text(cell_at(52.375, 4.92))}"))
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("tiles")
 def test_the_hexagon_map_and_the_street_map_both_fit_the_outermost_results_without_clipping(
     browser: Browser, street: list[LocalNode]
@@ -195,6 +198,7 @@ def test_the_hexagon_map_and_the_street_map_both_fit_the_outermost_results_witho
         check(page, "map-fit-streets")
 
 
+@pytest.mark.long
 def test_the_hexagon_map_stays_usable_if_the_tile_server_fails_or_javascript_is_off(
     browser: Browser, street: list[LocalNode], tiles: LocalTiles
 ) -> None:

@@ -111,6 +111,7 @@ def test_accepting_the_sellers_counter_offer_sets_the_trade_price_but_not_the_li
     assert bo.node.get(f"/v1/lots/{listing}")["price"]["minor"] == 4500
 
 
+@pytest.mark.long
 def test_the_page_of_a_request_accepted_at_a_new_price_leads_to_the_replacement_trade(
     people: tuple[Person, Person],
 ) -> None:
@@ -189,6 +190,7 @@ def test_a_buyers_complaint_is_declined_then_disputed_and_settled_with_a_discoun
     assert (shown["state"], shown["legs"][0]["paid_minor"]) == ("SETTLED", 200)
 
 
+@pytest.mark.long
 def test_a_damaged_item_is_returned_and_refunded(people: tuple[Person, Person]) -> None:
     anna, bo = people
     trade = open_trade(
@@ -209,6 +211,7 @@ def test_a_damaged_item_is_returned_and_refunded(people: tuple[Person, Person]) 
     assert bo.node.get(f"/v1/trades/{trade}")["debts"] == []
 
 
+@pytest.mark.long
 def test_a_gift_left_on_the_doorstep_can_be_marked_as_collected(
     people: tuple[Person, Person],
 ) -> None:
@@ -224,6 +227,7 @@ def test_a_gift_left_on_the_doorstep_can_be_marked_as_collected(
     assert anna.node.get(f"/v1/trades/{trade}")["state"] == "SETTLED"
 
 
+@pytest.mark.long
 def test_buyer_and_seller_can_agree_on_a_new_price_between_acceptance_and_handover(people):
     anna, bo = people
     trade = open_trade(anna, bo, publish_listing(anna, bo, "Dresser", 4000), "accept")

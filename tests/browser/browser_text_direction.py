@@ -31,6 +31,7 @@ _FOLLOWERS = """(phrase) => {
 }"""
 
 
+@pytest.mark.long
 def test_text_that_follows_a_right_to_left_name_is_rendered_after_the_name(
     browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -191,6 +191,7 @@ def test_a_listing_is_edited_sold_paid_by_transfer_and_rated(
     bo.assert_accessible()
 
 
+@pytest.mark.long
 def test_a_pickup_can_be_rescheduled_to_another_day_and_time(both: list[Phone]) -> None:
     anna, bo = both
     _open_from_search(bo, _publish_offer(anna, "Rocking chair, free"))
@@ -211,6 +212,7 @@ def test_a_pickup_can_be_rescheduled_to_another_day_and_time(both: list[Phone]) 
         expect(one.page.locator("main")).not_to_contain_text(re.compile(r"\d{4}-\d\d"))
 
 
+@pytest.mark.long
 def test_a_question_about_a_listing_is_asked_and_answered(both: list[Phone]) -> None:
     anna, bo = both
     _open_from_search(bo, _publish_offer(anna, "Curtains for 8 euro"))
@@ -232,6 +234,7 @@ def test_a_question_about_a_listing_is_asked_and_answered(both: list[Phone]) -> 
     bo.assert_accessible()
 
 
+@pytest.mark.long
 def test_a_seller_cannot_accept_a_request_from_a_buyer_who_has_reached_the_per_person_limit(
     both: list[Phone],
 ) -> None:
@@ -264,6 +267,7 @@ def test_a_loan_is_returned_and_relisted(both: list[Phone]) -> None:
     bo.sees("Ask to borrow")
 
 
+@pytest.mark.long
 def test_a_request_shows_the_buyers_message_and_trade_record(both: list[Phone]) -> None:
     anna, bo = both
     _open_from_search(bo, _publish_offer(anna, "Plum jam, free"))
@@ -287,6 +291,7 @@ def test_a_request_shows_the_buyers_message_and_trade_record(both: list[Phone]) 
     )
 
 
+@pytest.mark.long
 def test_editing_a_listings_title_updates_its_category_and_keeps_its_price(
     both: list[Phone],
 ) -> None:
@@ -328,6 +333,7 @@ def test_holiday_mode_hides_listings_from_neighbours_until_it_is_turned_off(
     wait_for("both again", lambda: lots <= near())
 
 
+@pytest.mark.long
 def test_the_money_page_shows_debts_in_both_directions(both: list[Phone]) -> None:
     anna, bo = both
     _sold(anna, bo, "Bread tin for 4 euro")
@@ -359,6 +365,7 @@ def test_the_money_page_shows_this_months_earnings(both: list[Phone]) -> None:
     anna.assert_accessible()
 
 
+@pytest.mark.long
 def test_blocking_a_rude_neighbour_declines_their_request(both: list[Phone]) -> None:
     anna, bo = both
     _open_from_search(bo, _publish_offer(anna, "Toaster for 6 euro"))

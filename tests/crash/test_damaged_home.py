@@ -55,6 +55,7 @@ def test_the_sample_data_directory_has_every_file_that_a_node_tries_to_open(
     assert looked_for <= there, "`used_home.py` has to bring about what is missing"
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 @pytest.mark.parametrize("damage", DAMAGES)
 def test_a_node_starts_without_its_unreadable_files_and_reports_them(

@@ -18,6 +18,7 @@ def case(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Case]:
     made.peer.close()
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1000, 1020))
 def test_a_ledger_damaged_at_a_random_place_is_repaired_from_a_peer(case: Case, seed: int) -> None:

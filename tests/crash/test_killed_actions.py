@@ -7,6 +7,7 @@ import sys
 import pytest
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 @pytest.mark.parametrize("part", "0123")
 def test_a_user_action_killed_at_a_random_write_happens_completely_or_not_at_all(part):

@@ -50,6 +50,7 @@ def test_every_valid_case_with_trailing_bytes_is_refused_or_parsed(target: Targe
             attempt(target, case + tail)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @each_target
 def test_every_single_byte_change_of_a_valid_case_is_refused_or_parsed(
@@ -97,6 +98,7 @@ def edited(case: bytes, edits: list[Edit]) -> bytes:
     return case
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @each_target
 @given(st.data(), EDITS)

@@ -72,6 +72,7 @@ def test_fuzz_target_names_are_unique() -> None:
     assert len(names) == len(set(names))
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("target", all_targets(), ids=[one.name for one in all_targets()])
 def test_mutated_input_is_parsed_or_refused_with_a_readable_error(target: Target) -> None:

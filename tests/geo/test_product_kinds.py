@@ -104,6 +104,7 @@ KINDS = st.sampled_from(
 UNITS = st.sampled_from([Unit.MILLILITRE, Unit.PIECE, Unit.GRAM, Unit.MINUTE, Unit.SEAT])
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("asking", Side)
 @given(data=st.data())

@@ -180,6 +180,7 @@ def test_a_fork_proof_needs_two_pieces_of_evidence_of_the_right_kind_in_canonica
             verify_proof(wrong)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "proof",

@@ -14,6 +14,7 @@ pytestmark = pytest.mark.slow
 HISTORIES = int(os.environ.get("FRAUD_HISTORIES", "500"))
 
 
+@pytest.mark.long
 def test_four_independent_fraud_checkers_agree_on_random_honest_and_dishonest_histories() -> None:
     counts = compare_all(range(HISTORIES))
     assert counts["histories"] == HISTORIES

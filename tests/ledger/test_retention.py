@@ -469,6 +469,7 @@ def frames(
         start += size
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 def test_pruning_never_causes_an_accusation_and_chains_can_still_grow(

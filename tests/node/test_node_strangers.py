@@ -116,6 +116,7 @@ def test_users_who_are_never_online_together_trade_through_a_community_node(tmp_
     assert (report["exit"], report["findings"]) == (0, [])
 
 
+@pytest.mark.long
 def test_a_cancellation_is_shown_as_unsent_until_the_seller_comes_online(tmp_path, capsys):
     seller, buyer = terminals(tmp_path, capsys, free_ports(2))
     with online(buyer.node):

@@ -75,6 +75,7 @@ numbers = st.one_of(
 )
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @given(st.sampled_from(STORIES), st.data())
 @settings(max_examples=examples(300))

@@ -9,6 +9,7 @@ from passby.node.lab.simulate.counterfeit_market import HOMES_LEAST, market_day
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.long
 def test_buyers_are_warned_of_every_counterfeit_and_honest_offers_are_not_flagged() -> None:
     found = market_day(HOMES_LEAST, seed=1)
     assert (found.cheats_seen, found.unwarned) == (5 * HOMES_LEAST, 0)

@@ -77,6 +77,7 @@ def play(seed: int) -> tuple[SimulatedCluster, set[bytes], TrafficDigest]:
     return village, acknowledged, diary
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_twenty_nodes_converge_after_loss_a_partition_and_a_crash() -> None:
     village, acknowledged, _ = play(seed=7)
@@ -91,6 +92,7 @@ def test_twenty_nodes_converge_after_loss_a_partition_and_a_crash() -> None:
         assert not villager.store.frozen()
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_the_same_seed_gives_the_same_trace() -> None:
     first, _, diary = play(seed=7)

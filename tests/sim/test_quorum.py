@@ -97,6 +97,7 @@ def no_threads(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(trio.to_thread, "run_sync", run_sync)
 
 
+@pytest.mark.long
 def test_a_seller_who_forks_never_gets_both_buyers_to_confirm() -> None:
     found = []
     for seed in SEEDS:

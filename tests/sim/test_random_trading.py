@@ -21,6 +21,7 @@ DRAW = 28
 play = cache(live)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_randomly_trading_nodes_agree_on_their_trades_whenever_the_network_is_idle(
@@ -36,6 +37,7 @@ def test_the_simulated_runs_contain_trades() -> None:
     assert sum(play(seed).trades for seed in SEEDS) > len(SEEDS)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_the_same_seed_gives_the_same_run() -> None:
     one, other = play(3), live(3)
@@ -47,6 +49,7 @@ async def _refuse(*_: Any) -> None:
     raise RefusedError("Not today.")
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_a_failing_run_is_shrunk_to_a_minimal_sequence_of_moves() -> None:
     names = (

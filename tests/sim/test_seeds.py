@@ -21,6 +21,7 @@ def played() -> list[SeedRun]:
     return [run(SHIPPED["village"], seed) for seed in SEEDS]
 
 
+@pytest.mark.long
 def test_all_invariants_hold_under_random_faults(played: list[SeedRun]) -> None:
     assert not {one.seed: one.verdict for one in played if not one.verdict.holds}
     assert all(one.figures.delivery == 1 for one in played)

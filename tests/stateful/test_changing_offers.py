@@ -387,6 +387,7 @@ class ChangingOffers(RuleBasedStateMachine):
             assert self.broke - self.revoked_before_lying <= proven <= self.broke, report.findings
 
 
+@pytest.mark.long
 def test_editing_offers_during_trades_never_reserves_a_unit_twice() -> None:
     run_state_machine_as_test(  # type: ignore[no-untyped-call]  # Hypothesis gives it no types
         ChangingOffers, settings=settings(max_examples=examples(40), stateful_step_count=25)

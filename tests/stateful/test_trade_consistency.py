@@ -356,6 +356,7 @@ async def play(seed: int, dice: random.Random, folder: Path, rounds: int = ROUND
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", SEEDS)
 def test_both_sides_of_a_trade_agree_on_its_state_after_any_sequence_of_actions(
     seed: int, tmp_path: Path

@@ -576,6 +576,7 @@ def test_every_trade_terminates_and_conserves_stock() -> None:
     )
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("then_ms", [20 * MINUTE, 3 * HOUR, 4 * DAY])
 @pytest.mark.parametrize("rounds", range(1, 7))

@@ -88,6 +88,7 @@ def test_postcodes_are_recognised_in_each_countrys_own_format(
     assert not found.note
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("home", [None, BERLIN])
 @pytest.mark.parametrize(

@@ -23,6 +23,7 @@ async def publish(api, node, lots):
     return ids
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_holiday_mode_pauses_1200_offers_and_preserves_their_minimum_prices(home):
     async with running(home) as (api, node):

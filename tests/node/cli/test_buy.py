@@ -21,6 +21,7 @@ from passby.protocol.errors import Exit
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.long
 def test_a_listed_set_can_only_be_bought_whole_until_the_seller_lowers_the_minimum_order(
     pair: Pair, capsys: Capture
 ) -> None:

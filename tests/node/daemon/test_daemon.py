@@ -184,6 +184,7 @@ def test_a_second_daemon_on_the_same_directory_or_port_is_refused(
     assert daemon.client.call("GET", "/healthz")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("damage", ["garbage", "header", "cut"])
 def test_a_damaged_database_is_moved_aside_and_the_node_starts_read_only(
     daemon: Daemon, damage: str

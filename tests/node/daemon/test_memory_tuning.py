@@ -19,6 +19,7 @@ UNUSED = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_unused_modules_are_loaded_only_on_demand(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -154,6 +154,7 @@ def test_an_upgrade_under_a_running_node_loses_nothing(
     assert not (tmp_path / "cache").exists()
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_a_broken_upgrade_leaves_the_node_running_until_it_is_fixed(
     package: Path, start: _Start
@@ -181,6 +182,7 @@ def test_a_broken_upgrade_leaves_the_node_running_until_it_is_fixed(
     assert _logged(node, _REJECTED) == 2
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_an_upgraded_host_restarts_its_guests_and_reports_a_reload_to_systemd(
     package: Path, start: _Start, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

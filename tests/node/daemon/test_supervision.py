@@ -33,6 +33,7 @@ def daemon(tmp_path: Path) -> Iterator[Daemon]:
         process.wait()
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_a_killed_node_keeps_its_data_and_reports_the_crash_after_a_restart(daemon: Daemon) -> None:
     process = daemon.up()
@@ -51,6 +52,7 @@ def test_a_killed_node_keeps_its_data_and_reports_the_crash_after_a_restart(daem
     assert len(daemon.client.call("GET", "/v1/status")["failed_runs"]) == 1
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_a_start_that_fails_on_a_port_in_use_is_not_recorded_as_a_crash(daemon: Daemon) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:

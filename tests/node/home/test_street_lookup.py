@@ -20,6 +20,7 @@ def places(tmp_path: Path) -> OwnPlaces:
     return OwnPlaces(tmp_path / "places.json", cell_at(*SCHAAN))
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("text", ["Austrasse 12, Vaduz", "Austr. 12"])
 def test_a_street_address_is_found_and_attributed_to_openstreetmap(

@@ -46,6 +46,7 @@ def test_untranslated_english_is_detected_in_every_position() -> None:
         assert untranslated_words(_("in {span}", span=formatting.span(3 * 86_400))) == []
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_no_command_or_page_shows_english_in_the_german_locale(street: Street) -> None:
     faults = first_occurrences(

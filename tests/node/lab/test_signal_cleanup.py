@@ -46,6 +46,7 @@ def _running(directory: Path, *command: str) -> Iterator[subprocess.Popen[str]]:
                     os.kill(pid, signal.SIGKILL)
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 @pytest.mark.parametrize(
     ("arguments", "started", "number"),

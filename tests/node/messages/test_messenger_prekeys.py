@@ -90,6 +90,7 @@ async def test_the_pickup_address_is_encrypted_to_the_prekey_in_the_buyers_propo
     assert readable(recorded, ben, with_prekeys=True) == ["12 Mill Lane"]
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
@@ -209,6 +210,7 @@ async def test_messages_near_the_size_limit_are_delivered_by_omitting_the_prekey
     assert not announced_in(sent[-1])
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @simulated_test
 async def test_a_users_devices_refresh_each_others_prekeys_when_they_connect(world, ann, ben):

@@ -239,6 +239,7 @@ def test_an_invalid_blocklist_file_raises_an_error_that_names_it(tmp_path: Path)
         Blocklist(path).all()
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_a_banned_peer_that_keeps_dialling_does_not_lock_out_others_at_its_address(
     autojump_clock: trio.testing.MockClock,

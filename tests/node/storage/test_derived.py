@@ -27,6 +27,7 @@ async def contents(authors, trades, names, reported, listings):
     }
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 async def test_indexes_match_freshly_built_ones_after_erasure_truncation_and_eviction(

@@ -70,6 +70,7 @@ async def check(nodes: DamagedStreet, seed: int, healthy_findings: list[Finding]
     return f"{'content' if is_changed else 'other'}, detected by {detected_by}"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("group", range(GROUPS))
 async def test_random_damage_is_detected_and_repaired(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, group: int
@@ -102,6 +103,7 @@ async def check_running(nodes: DamagedStreet, seed: int) -> None:
     await nodes.ben.stop()
 
 
+@pytest.mark.long
 async def test_damage_under_a_running_node_is_repaired(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -63,6 +63,7 @@ async def test_a_request_made_offline_reaches_the_seller_despite_100_later_entri
         assert node.trading.trade_service.trade(trade.id).state is TradeState.PROPOSED
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize(("closed", "is_kept"), [(60, True), (HISTORY_MAX, False)])
 @simulated_test

@@ -458,6 +458,7 @@ WAYS: Final[dict[str, Callable[[Scene], Attempt]]] = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("way", WAYS)
 def test_every_way_to_trade_recalled_goods_shows_a_warning_before_anything_is_signed(
     scene: Scene, way: str

@@ -90,6 +90,7 @@ async def test_address_and_bank_details_expire_on_each_device_30_days_after_the_
         assert trade_json(ben, trade)["state"] == "SETTLED"
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("is_loan", [False, True])
 @simulated_test
@@ -103,6 +104,7 @@ async def test_address_and_bank_details_are_retained_while_a_payment_or_loan_is_
             assert details(ben, trade) == ["payment", "place"]
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @simulated_test
 async def test_a_restore_restarts_the_30_day_retention_of_address_and_bank_details(world, ann, ben):
@@ -212,6 +214,7 @@ async def test_deleting_a_chat_hides_its_declined_bid_at_once_and_erases_it_late
         assert message_states(ann, lot) == []
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @simulated_test
 async def test_address_and_bank_details_expire_even_if_the_seller_never_confirms_payment(

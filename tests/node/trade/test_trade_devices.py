@@ -41,6 +41,7 @@ def sums(device, trade):
     return [minor for _at_ms, minor in booked_payments(device, trade)]
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [2, 3, 16, 19, 104])
 def test_all_devices_agree_after_random_steps(seed):

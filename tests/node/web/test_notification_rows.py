@@ -14,6 +14,7 @@ pytestmark = pytest.mark.e2e
 DAY_MS = 24 * 3_600_000
 
 
+@pytest.mark.long
 def test_old_notifications_and_those_acted_on_disappear(
     browser_pair: tuple[Browser, Browser],
 ) -> None:

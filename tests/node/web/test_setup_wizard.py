@@ -98,6 +98,7 @@ def test_completing_setup_creates_a_data_directory_and_opens_the_home_page(home:
     assert 'class="main" href="/invite"' in http_request(origin, "/", Cookie=done.cookie).page
 
 
+@pytest.mark.long
 def test_a_second_start_during_setup_shows_the_same_recovery_phrase(home: Path) -> None:
     def shown_by(start: subprocess.Popen[str]) -> tuple[str, list[str]]:
         assert start.stdout
@@ -122,6 +123,7 @@ def test_a_second_start_during_setup_shows_the_same_recovery_phrase(home: Path) 
         later.terminate()
 
 
+@pytest.mark.long
 def test_a_deferred_recovery_phrase_is_stored_until_two_words_are_confirmed(home: Path) -> None:
     with passby(home, "start", *_HERE) as start:
         assert start.stdout

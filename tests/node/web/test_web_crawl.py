@@ -10,7 +10,7 @@ from tests.node.web.read_page import ROUTES
 
 from passby.node.features._road_map import worker_process
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 NEW_HOME: Final = {
     ("GET", "/node/words"),

@@ -321,6 +321,7 @@ def check(row, browser, name, trade, cli, *, is_seller, is_notified):
     until(lambda: browser.get(f"/trade/{trade}") and not has_badge(browser))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", STORIES)
 def test_each_trade_step_is_shown_to_both_parties_in_the_app_and_the_cli(browsers, capsys, name):
     def cli(browser, *arguments):

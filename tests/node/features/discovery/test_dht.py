@@ -117,6 +117,7 @@ async def test_five_nodes_in_a_line_find_the_peers_in_their_cell() -> None:
         await eventually(lambda: len(first.network.peers()) == 1)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_a_provider_record_is_replicated_and_found_after_the_provider_disconnects() -> None:
     nodes = [make(str(n), AWAY) for n in range(4)]
@@ -133,6 +134,7 @@ async def test_a_provider_record_is_replicated_and_found_after_the_provider_disc
         assert found.asked <= TABLE_ASKED_MAX
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_a_lost_peer_is_found_by_its_id_despite_a_false_provider_record() -> None:
     nodes = [make(str(n), AWAY) for n in range(3)]

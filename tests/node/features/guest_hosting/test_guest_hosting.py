@@ -167,6 +167,7 @@ def test_a_trade_with_an_outside_peer_survives_a_host_restart(ada: Operator) -> 
         bo.stop()
 
 
+@pytest.mark.long
 def test_a_guest_exchanges_chat_photos_with_a_neighbour(ada: Operator) -> None:
     pia, node = ada.take("Pia"), ada.node("Pia")
     wait_for("her mailbox", lambda: node.call("GET", "/v1/mailbox")["uses"])

@@ -14,6 +14,7 @@ from passby.node.lab.demo.local_cluster import wait_for
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.long
 def test_the_data_directory_of_a_stopped_host_can_be_copied(ada: Operator, tmp_path: Path) -> None:
     ada.take("Pia")
     wait_for("her pipes", lambda: list(ada.guests.path.glob(".pipes/*/Pia")))

@@ -182,6 +182,7 @@ async def test_a_moved_guest_continues_a_chat_under_her_name_with_a_seller_who_l
     assert readers_for(ben.node.chains, ina.device) == [moved.device]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("evidence", ["a visit", "a member"])
 @simulated_test
 async def test_a_guests_node_resumes_signing_although_the_partner_host_is_offline(town, evidence):
@@ -233,6 +234,7 @@ async def test_guest_and_operator_are_warned_while_no_partner_host_has_the_guest
     assert oak.backup_of(ina)
 
 
+@pytest.mark.long
 @simulated_test
 async def test_guest_mailboxes_and_backups_are_limited_by_disk_space_and_not_by_peer_quotas(
     town, monkeypatch
@@ -512,6 +514,7 @@ async def test_a_moved_buyer_is_not_told_that_their_own_reservation_went_to_some
     assert not notified(bo, "somebody else")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("movers", MOVERS, ids="-".join)
 @simulated_test
 async def test_a_continued_trade_notifies_of_a_new_pickup_code_not_a_request_or_cancellation(
@@ -527,6 +530,7 @@ async def test_a_continued_trade_notifies_of_a_new_pickup_code_not_a_request_or_
     assert not notified(anna, "cancelled")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("movers", MOVERS, ids="-".join)
 @simulated_test
 async def test_a_pending_trade_request_ends_and_can_be_repeated_after_either_party_changes_host(

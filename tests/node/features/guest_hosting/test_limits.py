@@ -84,6 +84,7 @@ def _work(core_share: float, burst_s: float, work_s: float) -> tuple[list[float]
     return json.loads(done.stdout), done.stderr
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_a_process_that_has_used_up_its_cpu_share_pauses_and_carries_on() -> None:
     pauses, log = _work(core_share=1, burst_s=0.1, work_s=5 * WORK_PIECE_S)
@@ -92,6 +93,7 @@ def test_a_process_that_has_used_up_its_cpu_share_pauses_and_carries_on() -> Non
     assert log.count("used up its share of the processor") == 1
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize(("core_share", "burst_s"), [(WORK_SHARE / 2, 0.1), (1, WORK_AT_ONCE_S)])
 def test_a_process_within_its_cpu_share_or_its_burst_never_pauses(

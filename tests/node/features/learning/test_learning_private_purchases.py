@@ -130,6 +130,7 @@ async def test_a_seller_learns_demand_and_recommendations_from_its_own_private_s
     assert [suggestion.kind for suggestion in recommender.suggest({honey}, 1)] == [jam]
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_the_training_process_knows_the_users_own_purchases(tmp_path: Path) -> None:
     async with street(MemoryNetworkFactory(), tmp_path) as lane:

@@ -160,6 +160,7 @@ def test_a_photo_finds_offers_and_own_items_without_being_sent_to_anyone(
     assert named in folder.with_suffix(".sent").read_bytes()
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_own_photos_are_indexed_once_and_the_page_shows_progress(anna: Browser) -> None:
     for number in range(5):

@@ -34,6 +34,7 @@ async def test_a_stranger_causes_at_most_ten_notifications_a_day_even_by_relisti
     assert len(await driver.notified()) == 12
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @simulated_test
 async def test_a_strangers_route_requests_cause_at_most_ten_notifications_a_day_for_a_seller(

@@ -252,6 +252,7 @@ async def test_a_request_priced_at_a_time_after_the_pickup_deadline_is_refused(d
         await driver.post("/v1/trades", lot=lot, **times)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @simulated_test
 async def test_a_request_cannot_be_accepted_hours_after_the_driver_has_passed(driver, seller):

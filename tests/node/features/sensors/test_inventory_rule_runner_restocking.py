@@ -66,6 +66,7 @@ class Shelf:
         return min(max(self.level + self.dice.gauss(0, 1.5), 0), 100)
 
 
+@pytest.mark.long
 async def test_stock_is_reordered_in_time_and_rarely_without_need() -> None:
     home = Passer()
     node = home.participant

@@ -15,6 +15,7 @@ from passby.node.lab.bench.growth_workload import Scenario
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.long
 def test_the_growth_benchmark_records_timings_only_for_successful_actions(tmp_path: Path) -> None:
     size, release = Size(own_listings=3, foreign_listings=4, trades=5), Release.current()
     prepared = prepare(tmp_path, release, size, lambda _line: None)

@@ -11,6 +11,7 @@ from passby.node.lab.bench import listing_import
 from passby.protocol.errors import UsageError
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_the_import_benchmark_reports_consistent_figures_comparing_a_release_to_itself(
     tmp_path: Path,

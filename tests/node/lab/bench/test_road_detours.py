@@ -14,6 +14,7 @@ from passby.node.lab.bench import _road_detours
 DATA = Path(__file__).parents[4].parent / "shared" / "data"
 
 
+@pytest.mark.long
 @needs_extra
 @pytest.mark.system
 @pytest.mark.skipif(not (DATA / "osm").exists(), reason="../shared/data/osm is not here")

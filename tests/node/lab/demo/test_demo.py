@@ -56,6 +56,7 @@ def is_running(pid: int) -> bool:
     return state != "Z"
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="looks processes up in /proc")
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM])
@@ -158,6 +159,7 @@ def test_the_story_only_demo_prints_a_passby_command_for_each_step(
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_after_the_scripted_demo_the_user_can_complete_a_trade_with_a_simulated_seller(
     tmp_path: Path,

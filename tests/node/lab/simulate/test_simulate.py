@@ -87,6 +87,7 @@ def test_random_faults_stay_within_the_scenarios_limits() -> None:
     assert drawn(SMALL, random.Random(1)) is SMALL
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_entries_over_the_gossip_rate_limit_arrive_without_waiting_for_periodic_sync() -> None:
     busy = msgspec.structs.replace(SMALL, nodes=8, duration_s=3, rate_per_s=40)

@@ -8,7 +8,7 @@ from passby.node.features.mailbox._admission import Admission
 from passby.node.lab.simulate._strangers.trading import run
 from passby.node.lab.simulate._strangers.world import Setup
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 
 @pytest.mark.parametrize("setup", Setup)

@@ -122,6 +122,7 @@ def offered(anna: LocalNode, way: str, photo: bytes, folder: Path) -> None:
         assert run(["give", "ladder", "--photo", str(file), "--home", str(anna.home.path)]) == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("way", ["program", "form", "command", "table"])
 def test_a_photo_is_seen_on_the_neighbours_page(
     both: tuple[LocalNode, LocalNode], tmp_path: Path, way: str

@@ -26,6 +26,7 @@ def ben(ada: Operator, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Loc
         yield node
 
 
+@pytest.mark.long
 def test_a_review_by_someone_outside_the_viewers_web_of_trust_is_marked_as_not_counted(
     ada: Operator, ben: LocalNode
 ) -> None:

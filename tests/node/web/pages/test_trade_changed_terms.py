@@ -213,6 +213,7 @@ TABLE = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("value", "refusal"), QUANTITY_REFUSALS.items())
 def test_buy_sends_no_request_if_the_confirmed_quantity_is_no_longer_available(
     value: str, refusal: str, browser_pair: tuple[Browser, Browser]
@@ -224,6 +225,7 @@ def test_buy_sends_no_request_if_the_confirmed_quantity_is_no_longer_available(
     assert not matter.agreed()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("step", "way", "value"), TABLE)
 def test_a_confirmation_applies_only_to_the_terms_that_were_shown(
     step: type[RequestScenario], way: str, value: str, browser_pair: tuple[Browser, Browser]

@@ -124,6 +124,7 @@ def _assert_claims(browser: Browser, trade_id: str, expected: str) -> None:
         assert _claims(browser, trade_id) == set(expected.split())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("item", TRUE)
 def test_the_trade_page_and_trade_list_show_each_party_the_expected_text_in_each_state(
     browser_pair: tuple[Browser, Browser], trades: dict[str, str], item: str

@@ -243,6 +243,7 @@ def _paths(value: Any, path: tuple[str | int, ...] = ()) -> Iterable[tuple[str |
         yield from _paths(member, (*path, key))
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @settings(max_examples=examples(400), suppress_health_check=[HealthCheck.too_slow])
 @given(
