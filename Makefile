@@ -33,27 +33,27 @@ demo: .venv/.installed ## play the founding story and the audit on local nodes; 
 	@$(BIN)/passby dev demo $(if $(filter --data% --track%,$(ARGS)),,--story-only) $(ARGS)
 
 # Some tests wait for sockets or the disk, so two cores need a third worker.
-test: .venv/.installed ## run the core tests; T="tests/ledger -k fork" selects any tests instead
+test: .venv/.installed ## run the core suite; T="tests/ledger -k fork" selects any tests instead
 	@$(PYTEST) $(or $(T),--suite core -n 3 $(BY_FILE))
 
-test-long: ## run the tests that CI leaves out, including those in the browser
+test-long: ## run the long suite, which CI leaves out, including its browser tests
 	@$(MAKE) --no-print-directory --keep-going test-all browser SUITE=long
 
-test-all: .venv/.installed ## run all three suites, except in the browser; SUITE=integration selects one
+test-all: .venv/.installed ## run all non-browser tests; SUITE=core, integration or long selects one suite
 	@sh scripts/test-deps.sh --check
 	@$(PYTEST) --durations=20 --suite $(SUITE) -n 5 $(BY_FILE) $(T)
 
 test-deps: ## install system packages for the optional tests (needs root; enables no service)
 	@sh scripts/test-deps.sh
 
-browser: .venv/.installed ## test the web app in Chromium (see test-deps); SUITE=integration selects CI's part
+browser: .venv/.installed ## test the web app in Chromium (see test-deps); SUITE=integration or long selects one suite
 	@SUITE=$(SUITE) sh scripts/browser.sh $(T)
 
 firefox: .venv/.installed ## run one guest journey in the system's Firefox
 	@$(BIN)/python -m pytest tests/browser/firefox_guest.py
 
-quick: .venv/.installed ## run the tests that are not marked slow or e2e, with few examples
-	@HYPOTHESIS_PROFILE=quick $(BIN)/python -m pytest -m "not slow and not e2e" -n 2 --dist loadfile
+quick: .venv/.installed ## run the core suite without its daemons, with few Hypothesis examples
+	@HYPOTHESIS_PROFILE=quick $(BIN)/python -m pytest --suite core -m "not slow and not e2e" -n 2 --dist loadfile
 
 check: .venv/.installed ## check lint, formatting, types and import contracts; count changed lines
 	$(BIN)/ruff check

@@ -18,7 +18,6 @@ give it new work, or an earlier deadline, sets that `Wakeup`:
 | `subscriptions` | Subscribes a task to events for a limited time |
 """
 
-from passby.node import _wakeups
 from passby.node._wakeups.clock_jumps import on_clock_jump
 from passby.node._wakeups.network import NetworkChanges, network_changes
 from passby.node._wakeups.wakeup import Wakeup

@@ -19,7 +19,6 @@ from typing import ClassVar
 
 import trio
 
-from passby.node import _wakeups
 from passby.node import installation
 from passby.node._wakeups.clock_jumps import clock_watcher
 from passby.node.daemon.logging_setup import log_to_stderr, set_log_level

@@ -17,7 +17,6 @@ offers that need attention, and `tidy` brings the ledger into line with it.
 from __future__ import annotations
 
 import logging
-import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -30,6 +29,7 @@ from passby.geo.cells import cell_text, parent_at, resolution_of
 from passby.ledger.entry_drafts import Change, Draft
 from passby.ledger.open_lots import said_in
 from passby.node import _wakeups
+from passby.node._wakeups import subscriptions as _subscriptions
 from passby.node.callbacks import Callbacks
 from passby.node.home._state import transactions as _transactions
 from passby.node.home.atomic_files import PrivateFile
@@ -439,6 +439,7 @@ class OwnOffers:
         self.have_moved = True
         self._on_resumed()  # requests for removed listings could not be judged until now
         while True:
+            started_ms = self._node.clock()
             try:
                 await self.tidy()
                 # `tidy` skips a pause that is refused, as while the clock seems wrong.
@@ -446,9 +447,18 @@ class OwnOffers:
             except LocalError as error:
                 log.warning("could not update one of your offers; will retry: %s", error)
                 must_retry = True
-            times = [*self.paused().values(), *(start for start, _ in self.paused_ahead().values())]
-            next_ms = min(filter(None, times), default=None)
-            retry_s = trio.current_time() + PAUSE_CHECK_S if must_retry else math.inf
+            starts_ms = (start_ms for start_ms, _ in self.paused_ahead().values())
+            times_ms = list(filter(None, (*self.paused().values(), *starts_ms)))
+            next_ms = min((at_ms for at_ms in times_ms if at_ms >= started_ms), default=None)
+            if must_retry or any(at_ms < started_ms for at_ms in times_ms):
+                await self._wait_for_retry(next_ms)
+            else:
+                await self._due.wait_until(self._node.clock, next_ms)
+
+    async def _wait_for_retry(self, next_ms: int | None) -> None:
+        on_evidence = self._chains.clock_guard._on_evidence  # noqa: SLF001 - not a public interface
+        with _subscriptions.subscribed(self._due.set, [on_evidence]):
+            retry_s = trio.current_time() + PAUSE_CHECK_S
             await self._due.wait_until(self._node.clock, next_ms, retry_s)
 
     async def move_house(self) -> int:

@@ -14,11 +14,13 @@ from __future__ import annotations
 
 import logging
 from collections import OrderedDict
+from collections.abc import Callable
 from statistics import median_high, median_low
 from typing import Final
 
 import trio
 
+from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
@@ -48,6 +50,8 @@ class ClockGuard:
         self._start_ms: int | None = None
         self._accepted = False
         self._sampled = trio.Event()
+        self._on_evidence = Callbacks[Callable[[], None]]()
+        """Called when a peer reports its time or the user accepts the clock."""
 
     def _epoch_ms(self) -> int:
         """Return the wall-clock time at which trio's clock read 0. It changes only on a jump."""
@@ -71,6 +75,8 @@ class ClockGuard:
             )
         self._sampled.set()
         self._sampled = trio.Event()
+        for callback in self._on_evidence:
+            callback()
 
     async def wait_for_sample(self) -> None:
         """Wait until the next peer reports its time."""
@@ -79,6 +85,8 @@ class ClockGuard:
     def accept(self) -> None:
         """Trust the clock on the user's confirmation, until the node restarts."""
         self._accepted = True
+        for callback in self._on_evidence:
+            callback()
 
     def doubt(self, head_ms: int | None) -> str | None:
         """Return a description of why the clock seems wrong, or None if it seems right.

@@ -96,9 +96,9 @@ def test_the_manual_lists_every_private_libp2p_attribute_that_passby_uses() -> N
         used |= set(re.findall(rf"(?<!\bself)(?<!passby\.node){private}", ast.unparse(tree))) - own
     library = Path(inspect.getfile(import_module("libp2p"))).parent
     text = "".join(path.read_text("utf-8") for path in library.rglob("*.py"))
-    ours = set(
-        re.findall(r"(?:\bself\.|\bdef )(_\w+)", "".join(map(ast.unparse, _SOURCES.values())))
-    )
+    folders = (_ROOT / "node/net_libp2p", _ROOT / "node/network")
+    source = "".join(path.read_text("utf-8") for folder in folders for path in folder.glob("*.py"))
+    ours = set(re.findall(r"(?:\bself\.|\bdef )(_\w+)", source))
     used -= {f".{name}" for name in ours} - set(re.findall(private, text))
     assert {name[1:] for name in used} <= {name.rpartition(".")[2] for name in _LISTED}
 

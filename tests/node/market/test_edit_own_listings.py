@@ -277,6 +277,26 @@ async def test_a_pause_that_starts_while_signing_is_suspended_is_applied_afterwa
     assert ann.shown() == {}
 
 
+async def test_a_pause_that_cannot_end_yet_is_retried_rarely_and_ends_once_the_clock_is_accepted(
+    autojump_clock: trio.testing.MockClock, caplog: pytest.LogCaptureFixture
+) -> None:
+    ann = TickingHousehold(None, MemoryStore())
+    await ann.node.say([ann.node.identity.genesis()])
+    await ann.offers.pause(await ann.list(), NOW_MS + 2 * DAY_MS)
+    await ann.node.market._load()
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(ann.offers.run)
+        await trio.sleep(1)
+        ann.now_ms += 3 * DAY_MS
+        await trio.sleep(5.5 * PAUSE_CHECK_S)
+        assert caplog.text.count("Signing is suspended") == 6
+        assert ann.shown() == {}
+        ann.node.chains.clock_guard.accept()
+        await trio.sleep(1)
+        nursery.cancel_scope.cancel()
+    assert ann.shown() == {"Jam": (6, 300)}
+
+
 async def test_concurrent_changes_are_serialised(ann: Household) -> None:
     jam = await ann.list()
     async with trio.open_nursery() as nursery:

@@ -1,8 +1,10 @@
 """The operator's node notices the exit of the fork server."""
 
+import os
 import subprocess
 import sys
 
+import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
@@ -13,6 +15,7 @@ def _child():
     return subprocess.Popen([sys.executable, "-c", "open(0).read()"], stdin=subprocess.PIPE)
 
 
+@pytest.mark.skipif(not hasattr(os, "pidfd_open"), reason="this build of Python has no pidfds")
 async def test_the_wait_ends_when_the_child_exits_without_any_time_passing(mock_clock):
     with _child() as child:
         async with trio.open_nursery() as nursery:
