@@ -18,6 +18,7 @@ import msgspec
 import numpy as np
 import trio
 
+from passby.node import _wakeups
 from passby.node.api.listing_types import OwnLotStatus
 from passby.node.api.lots import LotsApi
 from passby.node.features.vacation_mode.responses import AbsenceJson
@@ -78,7 +79,7 @@ class Absence:
         self._own_offers = node.own_offers
         self._lots = lots
         self._lock = trio.Lock()
-        self._changed = trio.Event()
+        self._changed = _wakeups.Wakeup()
         self._intents = intents = node.part(_intents.Intents)
         self._leave = intents.action("start absence", self._go, "pauses")
         self._return = intents.action("end absence", self._end_locked, "pauses")
@@ -142,14 +143,13 @@ class Absence:
         while not self._own_offers.have_moved:  # noqa: ASYNC110 - polls only once, at start-up
             await trio.sleep(BOOKS_REST_S)
         while True:
-            self._changed, wait_s = trio.Event(), float(PAUSE_CHECK_S)
             try:
                 next_ms = await self.look()
-                wait_s = min(wait_s, (next_ms - self._node.clock()) / 1000) if next_ms else inf
             except LocalError as error:
                 log.warning("could not pause or resume offers; will retry: %s", error)
-            with trio.move_on_after(max(wait_s, 1)):
-                await self._changed.wait()
+                await self._changed.wait(trio.current_time() + PAUSE_CHECK_S)
+            else:
+                await self._changed.wait_until(self._node.clock, next_ms or None)
 
     async def look(self) -> int:
         """Start or end the absence if due. Return the time of the next change, or 0 if none."""
