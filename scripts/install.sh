@@ -78,11 +78,9 @@ PIP_COMPILE=0 $venv/bin/python scripts/dependencies.py build runtime optional de
 rm -rf $venv/lib/python*/site-packages/trio-stubs $venv/lib/python*/site-packages/outcome-stubs
 
 # Compiling takes half the time of the first start, and of every start if bytecode is not cached.
-# Unlike pip, this uses all cores, and skips the libraries' own tests and the compiled mypy.
+# Most library code is never used, so only the part that a node imports is compiled, by importing it.
 $venv/bin/python -m compileall -q -j 0 protocol ledger geo node
-$venv/bin/python -m compileall -qq -j 0 -x '/site-packages/(.*/)?(tests|mypyc?)/' $venv/lib ||
-    say "some library files could not be compiled"
-$venv/bin/python -c 'import passby.node.daemon.main' ||
+PYTHONDONTWRITEBYTECODE='' $venv/bin/python -c 'import passby.node.daemon.main' ||
     die "passby was installed but cannot be imported (see above)"
 printf '%s\n' "$root" >$venv/.made-in
 printf '%s\n' "${PYTHON:-}" >$venv/.made-with

@@ -232,6 +232,7 @@ async def test_a_fork_resolution_signed_by_another_users_root_key_leaves_the_cha
         assert bo.participant.replication.heals.known() == []
 
 
+@pytest.mark.slow
 async def test_fork_resolutions_by_another_user_do_not_block_the_owners_resolution() -> None:
     async with street(MemoryNetworkFactory()) as lane:
         anna, (bo, mallory), kept = await forked(lane, "bo", "mallory")
@@ -338,6 +339,7 @@ async def test_a_full_disk_does_not_crash_a_node_with_a_pending_revocation(
         assert replication.heals.known() == [seal.raw]
 
 
+@pytest.mark.slow
 async def test_a_frozen_chain_that_was_truncated_is_refetched_only_up_to_its_fork() -> None:
     async with street(MemoryNetworkFactory()) as lane:
         anna, (bo, cleo), _ = await forked(lane, "bo", "cleo")

@@ -11,6 +11,8 @@ from tests.node.street import Household, Street, street
 
 from passby.protocol.trade import TradeState
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def lane() -> AsyncIterator[Street]:

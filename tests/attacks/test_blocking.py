@@ -67,6 +67,7 @@ async def test_a_blocked_authors_listings_disappear_and_no_new_ones_are_stored(
     await eventually(lambda: ann.has_lot(new) and ann.has_lot(old))
 
 
+@pytest.mark.slow
 async def test_loading_an_order_book_snapshot_from_before_a_block_does_not_restore_blocked_listings(
     lane: Street, tmp_path: Path
 ) -> None:
@@ -107,6 +108,7 @@ async def test_a_blocked_peer_is_disconnected_and_cannot_be_dialled(lane: Street
     assert ann.network.gate.blocked.all()[0].peers == (bea.network.peer_id,)
 
 
+@pytest.mark.slow
 async def test_a_seller_can_still_hand_over_a_confirmed_trade_after_blocking_the_buyer(
     lane: Street,
 ) -> None:
@@ -126,6 +128,7 @@ async def test_a_seller_can_still_hand_over_a_confirmed_trade_after_blocking_the
     )
 
 
+@pytest.mark.slow
 async def test_a_peer_cannot_impersonate_an_author_by_relaying_its_identity_proof(
     lane: Street,
 ) -> None:
@@ -149,6 +152,7 @@ async def test_a_peer_cannot_impersonate_an_author_by_relaying_its_identity_proo
     assert ann.network.peers()[cat.network.peer_id].score < 0
 
 
+@pytest.mark.slow
 async def test_many_bans_in_one_subnet_ban_the_subnet_but_never_loopback() -> None:
     async with village() as here:
         gate = here.victim.gate

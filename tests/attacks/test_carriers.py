@@ -53,6 +53,7 @@ async def test_a_carrier_that_vanishes_with_the_goods_is_the_only_party_liable(
     assert not delivery.trade().faults
 
 
+@pytest.mark.slow
 async def test_goods_cannot_be_routed_through_a_seller_who_offers_no_transport(
     lane: Street,
 ) -> None:

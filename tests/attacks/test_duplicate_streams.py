@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
+import pytest
 import trio
 from tests.node.networks import Libp2pNetworkFactory, MemoryNetworkFactory, eventually
 from tests.node.street import street
@@ -16,6 +17,7 @@ from passby.protocol.errors import RemoteError
 STREAMS = 16
 
 
+@pytest.mark.slow
 async def test_streams_opened_all_at_once_leave_one_sync_session(tmp_path: Path) -> None:
     async with street(Libp2pNetworkFactory(), tmp_path) as here:
         ann = await here.open("ann")

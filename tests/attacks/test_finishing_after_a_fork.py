@@ -150,6 +150,7 @@ async def test_a_seller_whose_chain_forked_can_still_release_the_stock_of_an_exp
         assert not bo.participant.trading.trade_service.trade(trade).faults
 
 
+@pytest.mark.slow
 async def test_no_new_trade_is_accepted_with_an_author_who_forked() -> None:
     async with street(MemoryNetworkFactory()) as lane:
         anna, bo, cleo = await lane.start_connected("anna", "bo", "cleo")
@@ -166,6 +167,7 @@ async def test_no_new_trade_is_accepted_with_an_author_who_forked() -> None:
         await bo.wait_for_trade(trade, TradeState.DECLINED)
 
 
+@pytest.mark.slow
 async def test_after_a_fork_only_entries_that_end_open_trades_are_accepted() -> None:
     async with agreed() as (anna, bo, cleo, trade):
         await expose_fork(anna, anna, bo, cleo)

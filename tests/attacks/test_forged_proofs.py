@@ -225,6 +225,7 @@ def agreed() -> Deal:
     return Deal.between(Party("ben"), [Party("anna")]).agree()
 
 
+@pytest.mark.slow
 def test_no_two_entries_of_an_honest_trade_make_a_valid_fraud_proof() -> None:
     deal = agreed()
     deal.handover(1)

@@ -103,6 +103,7 @@ async def test_idle_connections_are_limited_and_evicted_for_new_handshakes() -> 
         await eventually(lambda: not here.victim._swarm._shaking)
 
 
+@pytest.mark.slow
 async def test_a_penalised_peer_that_keeps_redialling_leaves_no_untracked_connection() -> None:
     async with village() as here:
         peer, address = here.attacker.peer_id, here.victim.addresses()[0]
@@ -197,6 +198,7 @@ async def raw_stream(here: Village) -> Any:
     return await here.attacker._swarm.new_stream(ID.from_base58(here.victim.peer_id))
 
 
+@pytest.mark.slow
 async def test_garbage_protocol_negotiation_closes_only_its_own_stream() -> None:
     dice = random.Random(5)
     async with village() as here:
@@ -208,6 +210,7 @@ async def test_garbage_protocol_negotiation_closes_only_its_own_stream() -> None
         assert here.attacker.peer_id in here.victim.peers()
 
 
+@pytest.mark.slow
 async def test_a_peer_that_opens_a_thousand_streams_is_disconnected(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -300,6 +303,7 @@ async def test_a_muted_peers_gossip_is_dropped_and_a_further_penalty_disconnects
         assert ear.data() == []
 
 
+@pytest.mark.slow
 async def test_a_host_does_not_drop_a_guest_that_leaves_a_ping_unanswered(monkeypatch):
     async def lose(_frame):
         pass

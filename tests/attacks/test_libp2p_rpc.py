@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from hashlib import sha256
 
+import pytest
 import trio
 from libp2p.peer.id import ID
 from libp2p.pubsub.pb import rpc_pb2
@@ -53,6 +54,7 @@ async def test_a_malformed_rpc_penalises_only_its_sender() -> None:
         await here.assert_healthy()
 
 
+@pytest.mark.slow
 async def test_random_bytes_on_the_gossip_stream_do_not_crash_the_node() -> None:
     dice = random.Random(7)
     async with village() as here:
@@ -124,6 +126,7 @@ async def test_an_rpc_with_hundreds_of_messages_is_penalised_as_a_flood() -> Non
         await here.assert_healthy()
 
 
+@pytest.mark.slow
 async def test_many_senders_cannot_make_a_node_flood_its_peers() -> None:
     async with village() as here:
         signed: list[rpc_pb2.Message] = []
@@ -159,6 +162,7 @@ async def test_a_corrupt_signed_peer_record_does_not_crash_the_node() -> None:
         await here.assert_healthy()
 
 
+@pytest.mark.slow
 async def test_gossiping_while_one_peer_shuts_down_keeps_the_other_peer_connected() -> None:
     sender, leaver, stayer = (new_network(name) for name in ("sender", "leaver", "stayer"))
     async with sender.run(), stayer.run():

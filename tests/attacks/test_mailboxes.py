@@ -113,6 +113,7 @@ async def fetch_mail(who: Household, hal: Household, owner: bytes, signature: by
         await stream.reset()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("maker", MAKERS)
 async def test_nobody_can_fetch_another_users_mail(maker: type[NetworkFactory]) -> None:
     async with street(maker()) as here:
@@ -353,6 +354,7 @@ async def test_fetching_stops_if_a_mailbox_sends_endless_garbage(lane: Street) -
     assert list(ann.participant.messenger._store) == []
 
 
+@pytest.mark.slow
 async def test_only_a_peer_that_knows_a_message_can_query_or_recall_it(lane: Street) -> None:
     ann, hal, mallory = await mailbox_nodes(lane)
     await request_status(mallory, hal, encode_put(ann.author, junk(1)))
@@ -432,6 +434,7 @@ async def test_writing_mail_to_disk_does_not_block_the_event_loop(
     room.close()
 
 
+@pytest.mark.slow
 async def test_a_peer_that_floods_a_mailbox_is_rate_limited(lane: Street) -> None:
     ann, hal, mallory = await mailbox_nodes(lane)
     answers = []

@@ -83,6 +83,7 @@ async def test_delivery_addresses_go_only_to_the_carrier_and_only_after_confirma
         assert place.encode()[:9] not in everything
 
 
+@pytest.mark.slow
 async def test_a_buyer_cannot_obtain_the_sellers_address_without_the_sellers_acceptance(
     lane: Street,
 ) -> None:

@@ -36,6 +36,7 @@ def view_of(
     return view({ME}, dealings, lambda author: given_by.get(author, []), lambda _: False)
 
 
+@pytest.mark.slow
 @given(honest_pairs, ring_pairs, st.sampled_from(PEOPLE))
 def test_a_sybil_ring_with_one_real_trade_gains_no_trust_from_its_internal_trades(
     honest: list[tuple[bytes, bytes]], ring: list[tuple[bytes, bytes]], caught: bytes
@@ -64,6 +65,7 @@ def test_a_sybil_ring_without_any_real_trade_gains_no_trust(
     assert found == view_of(honest)
 
 
+@pytest.mark.slow
 @given(honest_pairs, ring_pairs, st.sampled_from(PEOPLE), st.integers(1, 5))
 def test_ratings_by_a_sybil_ring_neither_raise_trust_nor_harm_honest_users(
     honest: list[tuple[bytes, bytes]],

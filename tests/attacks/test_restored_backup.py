@@ -152,6 +152,7 @@ async def test_a_backup_omits_the_ledger_key_the_transport_key_and_the_rollback_
     assert CONFIG.name.encode() not in data
 
 
+@pytest.mark.slow
 async def test_the_restored_device_can_decrypt_what_was_encrypted_for_the_old_one(
     tmp_path: Path,
 ) -> None:
@@ -195,6 +196,7 @@ async def test_only_the_users_recovery_phrase_opens_a_backup(tmp_path: Path) -> 
         Backup.open(b"x" * 99, root_from_words(words))
 
 
+@pytest.mark.slow
 def test_backup_and_restore_from_the_command_line(tmp_path: Path, capsys: Capture) -> None:
     home, words = made(tmp_path / "home")
     file, sheet, again = tmp_path / "anna.backup", tmp_path / "words", tmp_path / "again"
@@ -323,6 +325,7 @@ async def test_a_rolled_back_node_refetches_its_own_entries_from_a_peer_instead_
         assert anna.participant.replication.own_head.is_confirmed
 
 
+@pytest.mark.slow
 async def test_nothing_is_appended_while_a_peer_announces_newer_entries_of_our_chain(
     tmp_path: Path,
 ) -> None:
@@ -442,6 +445,7 @@ async def test_successive_sybils_block_appends_no_longer_than_a_single_one(
         assert held_up_s <= OWN_HEAD_GIVEN_WITHIN_S + OWN_HEAD_WAIT_S + 1
 
 
+@pytest.mark.slow
 async def test_sixty_silent_peers_in_succession_delay_appends_by_about_a_minute_at_most(
     autojump_clock: MockClock,
 ) -> None:
@@ -459,6 +463,7 @@ async def test_sixty_silent_peers_in_succession_delay_appends_by_about_a_minute_
         assert 0 < held_up_s <= OWN_HEAD_GIVEN_WITHIN_S + 10
 
 
+@pytest.mark.slow
 async def test_a_node_without_peers_can_append_but_its_chain_head_is_unconfirmed_until_a_peer_joins(
     tmp_path: Path,
 ) -> None:

@@ -64,6 +64,7 @@ def captured_traffic(
     return sent, found
 
 
+@pytest.mark.slow
 def test_two_routes_through_the_same_gossip_topics_produce_identical_outgoing_traffic(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

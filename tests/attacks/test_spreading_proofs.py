@@ -140,6 +140,7 @@ def released_twice() -> tuple[Author, str]:
     return mallory, StockRule.RESOLVED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lie", "elements"), [(oversold, 3), (released_twice, 2)], ids=["overselling", "double release"]
 )
@@ -200,6 +201,7 @@ def test_offline_nodes_and_new_nodes_get_the_fork_proof_when_they_connect() -> N
     run_on_line_topology(scenario)
 
 
+@pytest.mark.slow
 def test_proof_of_an_earlier_fork_moves_the_point_where_all_nodes_freeze_the_chain() -> None:
     mallory = Author("mallory")
     mallory.genesis()

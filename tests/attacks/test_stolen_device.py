@@ -40,6 +40,7 @@ async def revoke_device(
     await by.participant.say([draft])
 
 
+@pytest.mark.slow
 async def test_a_stolen_devices_entries_after_its_revocation_are_refused_by_all_nodes(
     lane: Street,
 ) -> None:
@@ -64,6 +65,7 @@ async def test_a_stolen_devices_entries_after_its_revocation_are_refused_by_all_
             await other.participant.trading.trade_service.propose(lot, 100)
 
 
+@pytest.mark.slow
 async def test_keeping_a_stolen_device_offline_does_not_evade_its_revocation(lane: Street) -> None:
     phone, bo = await lane.start_connected("phone", "bo")
     laptop = await lane.open("laptop", of=phone)
@@ -102,6 +104,7 @@ async def test_revoking_a_stolen_anonymous_device_removes_its_listing_and_reveal
     await eventually(lambda: phone.participant.chains.is_closed(phone.author))
 
 
+@pytest.mark.slow
 async def test_a_stranger_can_neither_revoke_an_anonymous_device_nor_reveal_its_owner(
     lane: Street,
 ) -> None:
@@ -134,6 +137,7 @@ async def test_a_stranger_can_neither_revoke_an_anonymous_device_nor_reveal_its_
     assert bo.participant.chains.reader.person_of(phone.author) == phone.author
 
 
+@pytest.mark.slow
 async def test_a_thiefs_unconfirmed_reservation_disappears_when_the_revocation_arrives(
     lane: Street,
 ) -> None:

@@ -295,6 +295,7 @@ async def test_a_buyer_gets_only_one_reservation_at_a_time_until_the_seller_vouc
     await ben.wait_for_trade(trades[1], TradeState.CONFIRMED)
 
 
+@pytest.mark.slow
 async def test_an_unvouched_buyer_may_reserve_a_second_listing_once_the_first_is_handed_over(
     lane: Street,
 ) -> None:

@@ -90,6 +90,7 @@ async def test_a_slow_reader_blocks_nobody_and_uses_little_memory(tmp_path: Path
         assert peak_rss() - before < 64 * MIB
 
 
+@pytest.mark.slow
 async def test_a_peer_that_goes_silent_after_hello_does_no_harm(tmp_path: Path) -> None:
     async with attack_network(tmp_path) as here:
         await here.mallory.send(HELLO)

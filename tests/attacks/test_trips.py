@@ -127,6 +127,7 @@ class RecordingProxy:
         await other.aclose()
 
 
+@pytest.mark.slow
 async def test_a_network_eavesdropper_can_identify_neither_an_anonymous_device_nor_its_owner() -> (
     None
 ):

@@ -162,6 +162,7 @@ async def test_a_witness_does_not_cosign_a_smaller_tree_than_before(
 # --- a witness that crashes ---------------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_a_witness_killed_before_responding_refuses_a_conflicting_checkpoint_after_restart(
     lane: Street,
 ) -> None:
@@ -190,6 +191,7 @@ async def test_a_witness_killed_before_responding_refuses_a_conflicting_checkpoi
     assert carl.store.witnessed(origin_of(ann.author)) == stored
 
 
+@pytest.mark.slow
 async def test_a_witness_keeps_cosigning_a_growing_chain_after_a_restart(lane: Street) -> None:
     ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     ben.policy = policy(1, carl)
@@ -306,6 +308,7 @@ async def test_a_buyer_with_only_malicious_peers_gets_no_quorum_and_does_not_con
     await ben.wait_for_trade(trade, TradeState.CONFIRMED)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_true", [True, False])
 async def test_a_witness_refusal_freezes_the_sellers_chain_only_if_its_fork_proof_is_valid(
     lane: Street, is_true: bool
@@ -336,6 +339,7 @@ async def test_a_witness_refusal_freezes_the_sellers_chain_only_if_its_fork_proo
     assert ben.participant.chains.is_frozen(ann.author) is is_true
 
 
+@pytest.mark.slow
 async def test_the_witness_check_before_payment_fails_with_no_quorum_if_the_witness_is_unreachable(
     lane: Street,
 ) -> None:
@@ -387,6 +391,7 @@ async def test_a_cosigned_checkpoint_older_than_the_reservation_does_not_count_f
     assert not ben.trade(trade).confirms
 
 
+@pytest.mark.slow
 async def test_invalid_cosignatures_on_a_checkpoint_do_not_invalidate_the_valid_ones(
     lane: Street,
 ) -> None:
@@ -444,6 +449,7 @@ async def test_a_peer_that_floods_a_witness_is_rate_limited_and_others_are_serve
         await ben.wait_for_trade(trade, TradeState.CONFIRMED)
 
 
+@pytest.mark.slow
 async def test_a_peer_that_opens_many_idle_request_streams_does_not_block_the_witness(
     lane: Street,
 ) -> None:

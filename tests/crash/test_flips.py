@@ -75,6 +75,7 @@ def test_a_ledger_with_a_truncated_write_ahead_log_refuses_appends_until_it_is_r
         node.close()
 
 
+@pytest.mark.slow
 def test_a_damaged_chain_is_truncated_and_fetched_again_while_the_node_runs(case: Case) -> None:
     path = case.killed("running")
     node = RepairedNode(path, case.own)

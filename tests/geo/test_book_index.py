@@ -22,6 +22,7 @@ def kept(there: BookLot, asker: BookLot) -> bool:
     )
 
 
+@pytest.mark.slow
 @given(lots(Side.OFFER, st.just(0), st.just(HOME)), lots(Side.REQUEST, st.just(1), st.just(HOME)))
 def test_every_matching_listing_passes_the_filter(offer_: BookLot, request_: BookLot) -> None:
     if isinstance(fit(offer_, request_, NOW_MS), Match):

@@ -75,6 +75,7 @@ def test_h3_rings_around_a_cell_are_disjoint_and_together_form_its_disk(
     assert tuple(sorted(together)) == disk(cell, ring_k)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("resolution", [5, 7, 8])
 @given(data=st.data())
 def test_the_cells_covering_a_circle_include_every_cell_that_overlaps_it(

@@ -53,6 +53,7 @@ def test_the_map_counts_other_users_open_listings() -> None:
     assert len(slots_in(book, SCHOOL, NOW_MS)) == found[SCHOOL].lots
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "centre",
     [(52.375, 4.884), (64.7, 10.536), (0.0, 180.0), (89.9, 0.0)],

@@ -185,6 +185,7 @@ def test_the_matched_amount_is_limited_by_both_the_offer_and_the_request() -> No
     assert matched({"minimum": 100, "step": 150}, {}).amount == 400
 
 
+@pytest.mark.slow
 @given(lots(Side.OFFER, st.just(0), st.just(HOME)), lots(Side.REQUEST, st.just(1), st.just(HOME)))
 def test_the_traded_amount_is_the_largest_that_meets_the_minimum_step_and_stock_of_both_sides(
     offer_: Any, request_: Any
@@ -210,6 +211,7 @@ def test_without_time_windows_the_handover_is_while_both_listings_are_open() -> 
     assert matched({"until_ms": at(3)}, {"until_ms": at(2)}).handover == Window(NOW_MS, at(2))
 
 
+@pytest.mark.slow
 @given(lots(Side.OFFER, st.just(0), near_home()), lots(Side.REQUEST, st.just(1), near_home()))
 def test_the_components_of_a_match_explanation_add_up_to_its_score(
     offer_: Any, request_: Any

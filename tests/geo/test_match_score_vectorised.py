@@ -38,6 +38,7 @@ def test_vectorised_amounts_and_totals_round_like_integer_division_below_2_to_th
     assert _totals(amounts, (1, divisor), rough_above=0).tolist() == [-(-amount // divisor)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("asking", Side)
 @given(
     offer=lots(Side.OFFER, st.just(0), places()), request_=lots(Side.REQUEST, st.just(1), places())

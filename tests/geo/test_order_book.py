@@ -206,6 +206,7 @@ def test_a_listing_removed_while_a_snapshot_is_taken_is_absent_from_the_restored
     assert found == [request("stays").id]
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(places(), st.sampled_from([5, 6, 7, 8, 9]), st.integers(0, 5))), places())
 def test_the_book_finds_exactly_the_authors_who_have_a_listing_inside_a_given_cell(
     listed: list[tuple[int, int, int]], around: int

@@ -180,6 +180,7 @@ def test_a_ledger_with_both_sides_of_a_completed_trade_passes_the_audit(
     assert report.erased == 0
 
 
+@pytest.mark.slow
 @given(
     st.lists(st.tuples(st.sampled_from(["offer", "change", "close", "trade"]), st.integers(0, 9)))
 )
@@ -289,6 +290,7 @@ def test_only_the_full_audit_detects_a_corrupt_signature_in_the_middle_of_a_chai
     assert (report.verified, report.unverified) == (6, 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("column", ["raw", "carried"])
 @pytest.mark.parametrize("seq", [2, 3])
 def test_the_audit_reports_a_flipped_bit_in_the_database_as_corruption(

@@ -158,6 +158,7 @@ def test_the_audit_detects_derived_state_that_contradicts_the_signed_revocations
     assert not texts(report, Severity.PROVEN)
 
 
+@pytest.mark.slow
 def test_many_informational_audit_findings_do_not_crowd_out_proven_misbehaviour() -> None:
     noisy = Author("noisy")
     noisy.genesis()

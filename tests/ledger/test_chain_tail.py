@@ -94,6 +94,7 @@ def test_a_partial_chain_accepts_stock_changes_to_an_offer_in_its_skipped_range(
     assert store.frozen() == {}
 
 
+@pytest.mark.slow
 def test_backfilling_a_partial_chain_gives_the_same_ledger_as_fetching_it_in_order(
     store: SqliteStore, tmp_path: Path
 ) -> None:

@@ -450,6 +450,7 @@ def test_a_truncated_proof_or_one_with_trailing_bytes_is_refused(name: str) -> N
         decode_proof(bytes(PROOF_MAX + 1))
 
 
+@pytest.mark.slow
 def test_a_randomly_mutated_proof_raises_only_remote_error() -> None:
     dice = random.Random(7)
     data = encode_proof(samples()["trade"])

@@ -364,6 +364,7 @@ def test_the_last_entry_stored_before_a_stock_violation_has_its_signature_verifi
         assert verify(bob.public, element[-1].raw)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("breach", ["time", "stock"])
 def test_a_breach_is_proven_even_if_a_relay_corrupts_any_signatures_before_the_last(
     breach: str,

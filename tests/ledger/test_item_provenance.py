@@ -46,6 +46,7 @@ def everything(owners: list[Owner]) -> list[Entry]:
     return [entry for owner in owners for entry in owner.party.chain]
 
 
+@pytest.mark.slow
 @given(st.lists(STEPS, max_size=14))
 def test_random_histories_conserve_amounts_and_never_have_two_owners(
     steps: list[tuple[str, int, int, int, int]],
@@ -272,6 +273,7 @@ SAID = st.tuples(
 )
 
 
+@pytest.mark.slow
 @given(st.lists(SAID, min_size=1, max_size=12))
 def test_arbitrary_item_entries_are_checked_without_an_error(
     said: list[tuple[EntryType, int, list[int], int]],

@@ -106,6 +106,7 @@ def test_all_proofs_of_small_trees_match_the_rfc(size: int) -> None:
     assert is_consistent(0, size, EMPTY_ROOT, root, ())
 
 
+@pytest.mark.slow
 @given(st.integers(1, 1200), st.data())
 def test_random_proofs_of_random_trees_match_the_rfc(size: int, data: st.DataObject) -> None:
     tree = LEAVES[:size]
@@ -119,6 +120,7 @@ def test_random_proofs_of_random_trees_match_the_rfc(size: int, data: st.DataObj
     assert is_consistent(old, size, mth(tree[:old]), root, subproof(old, tree))
 
 
+@pytest.mark.slow
 @given(st.lists(st.integers(0, 400), max_size=5))
 def test_the_incremental_merkle_tree_does_not_depend_on_the_batch_sizes_of_appends(
     steps: list[int],
@@ -142,6 +144,7 @@ def test_the_incremental_merkle_tree_does_not_depend_on_the_batch_sizes_of_appen
     assert kept == expected
 
 
+@pytest.mark.slow
 def test_a_partly_stored_merkle_tree_gives_the_same_proofs_as_the_full_tree() -> None:
     """A store keeps only the Merkle tree's leaves and every eighth level of inner nodes."""
     size = 70_000

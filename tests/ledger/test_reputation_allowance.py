@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -75,6 +76,7 @@ def test_the_sybil_keys_that_an_attacker_vouches_for_share_at_most_half_of_its_q
     assert sum(found.get(sybil, 0) for sybil in sybils) <= VOUCHED_ENTRIES // 2
 
 
+@pytest.mark.slow
 @given(st.dictionaries(st.integers(0, 40), st.lists(st.integers(0, 40), max_size=40), max_size=41))
 def test_sybils_that_vouch_for_each_other_get_less_total_quota_than_the_attacker(
     behind: dict[int, list[int]],

@@ -229,6 +229,7 @@ def test_the_chain_of_a_proven_cheater_is_not_pruned(store: SqliteStore) -> None
     assert prune(store, ada) == Freed()
 
 
+@pytest.mark.slow
 def test_a_range_is_pruned_only_if_the_entry_before_it_has_a_valid_signature(
     store: SqliteStore,
 ) -> None:
@@ -253,6 +254,7 @@ def test_a_range_is_pruned_only_if_the_entry_before_it_has_a_valid_signature(
 # --- audit results ---------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_the_audit_trusts_pruned_history_only_if_its_checkpoint_satisfies_the_witness_policy(
     store: SqliteStore,
 ) -> None:

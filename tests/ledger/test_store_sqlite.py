@@ -212,6 +212,7 @@ def test_a_reader_cannot_write(path: Path, store: SqliteStore) -> None:
     reader.close()
 
 
+@pytest.mark.slow
 def test_a_reader_in_another_thread_sees_whole_commits_only(path: Path, store: SqliteStore) -> None:
     """Each commit adds one entry to two chains, so a reader must find them equally long."""
     ada, bob = Author("ada"), Author("bob")

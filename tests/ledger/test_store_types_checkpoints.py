@@ -276,6 +276,7 @@ def test_a_backup_excludes_the_witness_state(sqlite: SqliteStore, tmp_path: Path
     assert sqlite.witnessed(ORIGIN) == held_at(10)
 
 
+@pytest.mark.slow
 def test_salvage_keeps_checkpoints_and_witness_state(tmp_path: Path) -> None:
     store = SqliteStore(tmp_path / "old.db")
     take(store, ADA.records)

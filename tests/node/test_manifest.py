@@ -74,6 +74,7 @@ def test_disabling_a_feature_also_disables_the_features_that_require_it(monkeypa
     }
 
 
+@pytest.mark.slow
 def test_every_class_with_a_route_is_registered():
     modules = [
         import_module(found.name)

@@ -116,6 +116,7 @@ async def test_an_offer_reaches_a_neighbours_book_by_sync_alone() -> None:
         await eventually(lambda: ben.has_lot(lot))
 
 
+@pytest.mark.slow
 async def test_an_offer_from_an_unsubscribed_topic_arrives_by_sync(tmp_path: Path) -> None:
     async with street(Libp2pNetworkFactory(), tmp_path) as here:
         ann, ben = await here.open("ann", home=AWAY), await here.open("ben")
@@ -686,6 +687,7 @@ def forked() -> tuple[Author, Author]:
     return one, other
 
 
+@pytest.mark.slow
 async def test_two_nodes_with_different_fork_branches_both_freeze_the_chain_and_hide_its_offers(
     environment: tuple[NetworkFactory, Path | None],
 ) -> None:

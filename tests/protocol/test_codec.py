@@ -90,6 +90,7 @@ values = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(values)
 def test_encoded_values_round_trip(value: object) -> None:
     try:

@@ -74,6 +74,7 @@ def test_selling_all_stock_in_non_metric_portions_leaves_no_rounding_remainder(
     assert remaining == 0
 
 
+@pytest.mark.slow
 @given(GRIDS, st.lists(st.integers(1, 400), min_size=1, max_size=60))
 @example(("LBR", 100), [6] * 60)
 @example(("LBR", 100), [351, 77, 82, 217, 228, 166, 389])

@@ -31,6 +31,7 @@ def test_a_code_is_four_words_that_encode_44_bits() -> None:
     assert code_from((2**33 + 1).to_bytes(8, "big")) == "ability abandon abandon ability"
 
 
+@pytest.mark.slow
 def test_the_handover_secret_depends_on_the_parties_but_not_on_case_or_spacing() -> None:
     secret = stretch("able baby cabin dad", PROPOSE, GIVER, HOLDER)
     assert len(secret) == SECRET_BYTES

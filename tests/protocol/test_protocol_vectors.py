@@ -348,6 +348,7 @@ def test_gossip_verdicts_match_the_vectors(case: dict[str, Any]) -> None:
             assert case["verdict"] == f"reject {error.code}"
 
 
+@pytest.mark.slow
 def test_handover_secrets_and_hashes_match_the_vectors() -> None:
     for case in read("secrets"):
         propose, giver, holder = (

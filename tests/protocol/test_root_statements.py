@@ -85,6 +85,7 @@ def test_a_malformed_or_forged_revocation_or_fork_resolution_is_refused(
     assert caught.value.code is code
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("statement", [SEAL, OPENED])
 def test_a_revocation_with_any_flipped_bit_is_refused(statement: Revocation) -> None:
     for at in range(len(statement.raw) * 8):

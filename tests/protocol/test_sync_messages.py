@@ -198,6 +198,7 @@ def test_a_peer_is_not_penalised_for_a_hello_with_an_unsupported_protocol_versio
     assert caught.value.penalty == 0
 
 
+@pytest.mark.slow
 @given(st.lists(st.sampled_from(GOLDEN), max_size=8), st.data())
 def test_frames_come_out_the_same_however_the_stream_is_split(
     said: list[tuple[Frame, str]], data: st.DataObject

@@ -44,6 +44,7 @@ def view(trade: Trade) -> tuple[object, ...]:
 STORIES = [_history(topology) for topology in range(3)]
 
 
+@pytest.mark.slow
 @given(st.sampled_from(STORIES), st.data())
 @settings(max_examples=examples(150))
 def test_the_trade_state_does_not_depend_on_the_order_in_which_entries_arrive(

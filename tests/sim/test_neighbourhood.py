@@ -103,6 +103,7 @@ def test_the_same_seed_gives_the_same_trace() -> None:
     assert first.villagers[0].heads() == second.villagers[0].heads()
 
 
+@pytest.mark.slow
 def test_a_node_with_a_skewed_clock_signs_nothing_until_the_user_accepts_the_clock() -> None:
     async def scenario(dice: random.Random) -> None:
         village = SimulatedCluster(MemoryWorld(3), dice, 4)

@@ -32,6 +32,7 @@ def test_randomly_trading_nodes_agree_on_their_trades_whenever_the_network_is_id
     assert play(seed).moves
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_the_simulated_runs_contain_trades() -> None:
     assert sum(play(seed).trades for seed in SEEDS) > len(SEEDS)

@@ -121,6 +121,7 @@ def slow_polling(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("passby.node.network.reconnect.REDIAL_OFTEN", 20)
 
 
+@pytest.mark.slow
 async def test_a_node_that_restarts_at_a_new_address_reconnects_to_peers_that_had_dialled_it(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
@@ -139,6 +140,7 @@ async def test_a_node_that_restarts_at_a_new_address_reconnects_to_peers_that_ha
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 async def test_a_past_peer_that_drops_each_connection_is_dialled_less_and_less_often(
     autojump_clock: trio.testing.MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:

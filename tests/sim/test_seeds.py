@@ -27,6 +27,7 @@ def test_all_invariants_hold_under_random_faults(played: list[SeedRun]) -> None:
     assert all(one.figures.delivery == 1 for one in played)
 
 
+@pytest.mark.long
 def test_the_simulation_seeds_cover_every_kind_of_injected_fault(played: list[SeedRun]) -> None:
     for fault in ("crashes", "partitions", "forks", "lies_sent"):
         assert any(one.happened[fault] for one in played)

@@ -28,6 +28,7 @@ def test_every_line_parses_and_defines_a_unique_product() -> None:
     assert all(line.ways[0] and len(line.ways) == len(LANGUAGES) for line in _lines())
 
 
+@pytest.mark.slow
 def test_few_names_are_shared_by_two_products() -> None:
     owners = defaultdict(set)
     for line in _lines():

@@ -33,6 +33,7 @@ LOS_ANGELES = (34.05, -118.2)
 MUNICH = (48.137, 11.576)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "home", "at"),
     [
@@ -117,6 +118,7 @@ def test_an_unknown_district_does_not_resolve_to_a_village_of_the_same_name() ->
         find_place("Plagwitz", BERLIN)
 
 
+@pytest.mark.slow
 def test_a_bare_postcode_resolves_if_unique_and_otherwise_lists_several_countries() -> None:
     assert find_place("04229", None).country == "DE"
     assert {"FR", "IT"} <= {place.country for place in search_places("04100", None, 30)}

@@ -43,6 +43,7 @@ async def test_two_concurrent_takeover_requests_relist_an_offer_only_once(lane: 
     assert len(listed) == len(node.market.own(Side.OFFER)) == 1
 
 
+@pytest.mark.slow
 async def test_concurrent_takeovers_by_two_devices_converge_to_one_listing_per_item(
     lane: Street,
 ) -> None:

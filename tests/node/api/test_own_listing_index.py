@@ -31,6 +31,7 @@ async def ann() -> Household:
     return ann
 
 
+@pytest.mark.slow
 async def test_name_lookups_through_the_index_agree_with_a_scan_of_all_listings(
     ann: Household,
 ) -> None:

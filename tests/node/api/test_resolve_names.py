@@ -16,6 +16,8 @@ from passby.node.participant import Participant
 from passby.node.trust.reputation import rate
 from passby.protocol.entry import Record
 
+pytestmark = pytest.mark.slow
+
 
 def resolver(node: Participant) -> ResolveApi:
     messages = MessagesApi(node)

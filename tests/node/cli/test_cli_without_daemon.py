@@ -223,6 +223,7 @@ def test_an_unparsable_command_is_a_usage_error(
     assert said in shown.err + shown.out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "said"),
     [

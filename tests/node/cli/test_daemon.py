@@ -17,6 +17,7 @@ def test_restart_followed_by_other_words_is_not_treated_as_node_restart() -> Non
     assert internal_path(["restart", "cookies"]) == ["restart", "cookies"]
 
 
+@pytest.mark.slow
 def test_config_unset_restores_the_default_value(tmp_path: Path, capsys: Capture) -> None:
     anna = Neighbour(tmp_path / "a", "Anna", "52.375,4.884")
     for key, value in (("port_mapping", "false"), ("radius_m", "9"), ("pickup_address", "Elm")):

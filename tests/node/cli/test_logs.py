@@ -68,6 +68,7 @@ def test_an_unknown_peer_name_is_a_usage_error(home: Home) -> None:
         _logs(home, "--peer", "Cleo")
 
 
+@pytest.mark.slow
 def test_follow_prints_new_records_until_interrupted(home: Home) -> None:
     command = [sys.executable, "-m", "passby.node.cli", "--home", str(home.path), "logs", "-fn1"]
     with subprocess.Popen(

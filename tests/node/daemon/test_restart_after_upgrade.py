@@ -280,6 +280,7 @@ def test_dpkg_temp_files_or_a_git_lock_mark_an_upgrade_as_unfinished(
     assert _unfinished_install(original, original)
 
 
+@pytest.mark.slow
 async def test_a_failed_trial_start_of_an_upgrade_is_retried_with_backoff(
     tmp_path, monkeypatch, mock_clock
 ):

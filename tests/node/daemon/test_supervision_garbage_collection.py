@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import gc
 
+import pytest
+
 from passby.node.daemon import supervision
 from passby.node.daemon.supervision import freeze_long_lived_objects
 
 
+@pytest.mark.slow
 def test_objects_that_survive_a_slow_garbage_collection_are_frozen_until_shutdown(
     monkeypatch,
 ) -> None:

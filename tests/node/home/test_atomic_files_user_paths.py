@@ -68,6 +68,7 @@ def test_a_device_file_is_not_replaced(tmp_path: Path) -> None:
     assert null.is_symlink()
 
 
+@pytest.mark.slow
 def test_a_backup_syncs_its_directory_after_the_rename(tmp_path: Path) -> None:
     # fsync(2): syncing a file "does not necessarily ensure that the entry in the directory
     # containing the file has also reached disk".

@@ -76,6 +76,7 @@ def test_a_backup_restores_all_user_data_collections_and_no_others(home):
     assert before.keys() >= set(catalogue.user_data())
 
 
+@pytest.mark.slow
 def test_chat_photos_are_restored_to_their_own_folder_and_not_among_public_photos(home):
     name = f"{0:064}.large.own"
     (home.pictures_path / "chat").mkdir()
@@ -85,6 +86,7 @@ def test_chat_photos_are_restored_to_their_own_folder_and_not_among_public_photo
     assert not (pictures / name).exists()
 
 
+@pytest.mark.slow
 def test_session_tokens_in_a_backup_are_not_restored(home):
     files = (("passes.json", stored_bytes(home.passes_path)),)
     assert not stored_bytes(
@@ -92,6 +94,7 @@ def test_session_tokens_in_a_backup_are_not_restored(home):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("part", ["photos", "chat-photos", "readings", "others"])
 def test_restoring_a_backup_with_a_malformed_section_fails_and_leaves_no_files(home, part):
     files = ((part, msgspec.msgpack.encode([["../keys/box.key", 1, b"x"]])),)
@@ -100,6 +103,7 @@ def test_restoring_a_backup_with_a_malformed_section_fails_and_leaves_no_files(h
     assert not list(home.path.with_name("new").iterdir())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bytes_max", "missing"), [(2_000_000, ""), (500_000, "photos"), (50_000, "your trades")]
 )
@@ -112,6 +116,7 @@ def test_a_backup_fits_its_limit_and_names_what_is_left_out(home, bytes_max, mis
     assert stored_bytes(restored(home, backup).wishes_path) == stored_bytes(home.wishes_path)
 
 
+@pytest.mark.slow
 def test_other_users_chains_trimmed_for_a_backup_still_contain_every_trade_entry(home, tmp_path):
     own = home.ledger_key().public
     with (
@@ -130,6 +135,7 @@ def test_other_users_chains_trimmed_for_a_backup_still_contain_every_trade_entry
             assert all(store.record(ref) for entry in entries for ref in entry.body.refs)
 
 
+@pytest.mark.slow
 def test_a_backup_fails_on_a_damaged_user_data_table_but_ignores_other_damaged_tables(home):
     damage_table(home.path, "facts")
     assert "routes.json" in dict(Backup.of(home, (), 1).files)

@@ -58,6 +58,7 @@ def read(path: Path) -> list[tuple[str, int]]:
         ]
 
 
+@pytest.mark.slow
 def test_items_are_restored_from_a_backup_taken_while_the_database_is_open(tmp_path: Path) -> None:
     home, words = create_home(
         tmp_path / "home", Config(name="Anna", cell="881969c9b7fffff"), now_ms=NOW_MS
@@ -150,6 +151,7 @@ def test_a_repaired_inventory_database_is_used_if_a_crash_left_it_under_a_tempor
     assert read(path) == [("bike", 2)]
 
 
+@pytest.mark.slow
 def test_an_item_history_with_thousands_of_events_survives_export_and_import() -> None:
     salt = bytes(16)
     steps = [next_step(None, 1, ItemEventKind.REGISTERED, Product(name="bike"), salt, amount=1)]

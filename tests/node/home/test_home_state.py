@@ -35,6 +35,7 @@ def prices(home):
     return Table(home / "lowest.json", "lowest", LowestPrice)
 
 
+@pytest.mark.slow
 async def test_a_node_opens_only_the_collections_and_value_types_listed_in_the_state_catalogue(
     tmp_path, monkeypatch
 ):

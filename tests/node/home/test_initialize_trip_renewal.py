@@ -113,6 +113,7 @@ def test_a_crash_at_either_rename_leaves_a_usable_data_directory(
     assert not secrets(Home.open(home.path)) & before
 
 
+@pytest.mark.slow
 async def test_open_listings_and_trades_count_as_obligations_of_the_old_keys_until_they_expire(
     tmp_path: Path,
 ) -> None:

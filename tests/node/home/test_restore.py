@@ -143,6 +143,7 @@ def test_a_numbered_and_capitalised_recovery_phrase_is_accepted() -> None:
         typed_words(WORDS + "s")
 
 
+@pytest.mark.slow
 def test_restores_within_one_second_each_preserve_the_data_that_they_replace(
     tmp_path: Path, anna: tuple[Backup, SigningKey], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -38,6 +38,7 @@ def test_a_town_name_resolves_to_the_town_and_not_to_a_street(places: OwnPlaces,
     assert (found.name, found.credit) == (town, "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "labels"),
     [

@@ -74,6 +74,7 @@ def test_no_help_text_contains_english(tmp_path: Path) -> None:
     assert not faults, "\n".join(faults)
 
 
+@pytest.mark.slow
 def test_no_german_translation_is_copied_english() -> None:
     typed = re.compile(r"`[^`]*`|\{[^}]*\}|\"[^\"]*\"|„[^“]*“|passby .*")
     english = re.compile(r"\b(?:the|you|your|and|with|this|there|are|have|what|is|not)\b")

@@ -464,6 +464,7 @@ async def test_renaming_updates_the_category_unless_the_user_chose_one(
     assert said.category.partition("/")[0] == then
 
 
+@pytest.mark.slow
 async def test_an_offer_paused_during_a_bulk_resume_stays_paused() -> None:
     ann = Household(None, MemoryStore())
     await ann.node.say([ann.node.identity.genesis()])

@@ -93,6 +93,7 @@ async def test_a_closed_offer_leaves_the_book_and_only_its_author_can_close_it(
     assert has_request(ann, wish)
 
 
+@pytest.mark.slow
 async def test_each_side_of_a_settled_trade_rates_it_once_and_outsiders_do_not_count(
     lane: Street,
 ) -> None:

@@ -140,6 +140,7 @@ def as_json(said: Offer | Request) -> dict[str, Any]:
     return listing_of(record, AMOUNT)
 
 
+@pytest.mark.slow
 @given(lots())
 def test_relisting_preserves_every_field(said: Offer | Request) -> None:
     assert published_payload(as_json(said)) == said

@@ -77,6 +77,7 @@ async def test_the_user_can_set_the_cell_resolution_per_listing(lane: Street) ->
     )
 
 
+@pytest.mark.slow
 async def test_sybil_listings_do_not_trick_a_node_into_publishing_a_more_precise_cell(
     lane: Street,
 ) -> None:

@@ -14,6 +14,7 @@ from passby.node.clock import machine_clock, virtual_clock
 from passby.node.market import market as market_module
 
 
+@pytest.mark.slow
 async def test_matching_all_own_listings_skips_offers_that_no_request_could_match(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -73,6 +73,7 @@ async def reserve(seller, buyer):
     return lot, trade.id
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("side", ["offer", "request"])
 async def test_online_offline_and_new_peers_erase_every_version_of_a_retracted_listing(
     autojump_clock, lane, side
@@ -97,6 +98,7 @@ async def test_online_offline_and_new_peers_erase_every_version_of_a_retracted_l
         assert not audit(chains.reader, lane.clock(), signatures=True).findings
 
 
+@pytest.mark.slow
 async def test_trade_parties_retain_a_retracted_listing_even_on_a_newly_synced_device(
     autojump_clock, lane, public_trades
 ):
@@ -114,6 +116,7 @@ async def test_trade_parties_retain_a_retracted_listing_even_on_a_newly_synced_d
     assert all(record(node, lot).payload for node in (ann, ben, laptop))
 
 
+@pytest.mark.slow
 async def test_erasing_a_reserved_listing_warns_and_succeeds_once_the_trade_is_cancelled(
     autojump_clock, lane
 ):
@@ -168,6 +171,7 @@ async def test_peers_honour_the_retraction_of_a_lost_devices_listing_once_it_is_
     await assert_erased(ben, lot)
 
 
+@pytest.mark.slow
 async def test_node_leave_preserves_agreed_trades_and_erases_open_offers_only_if_asked(
     autojump_clock, lane
 ):
@@ -212,6 +216,7 @@ async def test_retracted_text_received_in_bulk_is_erased_from_disk_and_stays_so_
         await eventually(lambda: not files_with(tmp_path, SECRET))
 
 
+@pytest.mark.slow
 async def test_an_erasure_that_is_interrupted_after_the_commit_resumes_at_the_next_start(tmp_path):
     async with street(Libp2pNetworkFactory(), tmp_path) as here:
         ann, ben = await here.open("ann"), await here.open("ben")

@@ -80,6 +80,7 @@ async def fetch(who: Household, keeper: Household) -> bytes | None:
     return None if found is None else found[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("maker", MAKERS)
 async def test_the_newest_backup_is_stored_only_for_users_that_the_host_serves(
     maker: type[NetworkFactory], tmp_path: Path

@@ -99,6 +99,7 @@ def _invalid_envelope(recipient: Household) -> bytes:
     return key[:KEY_ID_BYTES] + crypto_box_seal(b"x" * 200, key)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("between", [1, 2])
 async def test_messages_pass_through_neighbours_in_both_directions(
     lane: Street, between: int
@@ -112,6 +113,7 @@ async def test_messages_pass_through_neighbours_in_both_directions(
     assert not any(list(neighbour.participant.messenger.every()) for neighbour in neighbours)
 
 
+@pytest.mark.slow
 async def test_a_seller_can_reply_to_a_newcomer_without_having_the_newcomers_chain(
     lane, monkeypatch
 ):
@@ -168,6 +170,7 @@ async def test_a_message_that_the_recipient_cannot_accept_yet_is_reported_as_def
     await eventually(lambda: _delay(ben, ann) == "deferred")
 
 
+@pytest.mark.slow
 async def test_a_deferred_message_does_not_block_the_next_message_across_two_forwarders(
     autojump_clock: object, lane: Street
 ) -> None:
@@ -251,6 +254,7 @@ async def test_a_peer_that_fakes_a_route_to_the_recipient_cannot_divert_a_messag
     assert await _request(buyer, near, 2, envelope, receipt=message.receipt) is Status.TAKEN
 
 
+@pytest.mark.slow
 async def test_a_forwarder_cannot_be_made_to_exceed_the_stream_limit_of_a_peer(
     autojump_clock: object, lane: Street
 ) -> None:
@@ -282,6 +286,7 @@ async def test_the_longest_message_that_can_be_sent_arrives(lane: Street) -> Non
     await eventually(lambda: _states(buyer, lot) == ["sent"])
 
 
+@pytest.mark.slow
 async def test_an_oversized_message_in_the_outbox_is_marked_refused_instead_of_sent(
     lane: Street,
 ) -> None:
@@ -300,6 +305,7 @@ async def test_an_invalid_message_does_not_count_against_the_forwarder(lane: Str
     assert ann.network.peers()[shared.network.peer_id].score == before
 
 
+@pytest.mark.slow
 async def test_a_peer_gets_only_a_bounded_number_of_requests_forwarded(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -313,6 +319,7 @@ async def test_a_peer_gets_only_a_bounded_number_of_requests_forwarded(
         await _request(ben, shared, 3, envelope)
 
 
+@pytest.mark.slow
 async def test_forwarding_skips_a_peer_that_lacks_the_protocol_without_penalising_it(
     lane: Street,
 ) -> None:
@@ -326,6 +333,7 @@ async def test_forwarding_skips_a_peer_that_lacks_the_protocol_without_penalisin
     assert buyer.network.peers()[older.network.peer_id].score == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_accepted", [True, False])
 async def test_a_forwarder_cannot_falsify_whether_the_recipient_accepted_a_message(
     lane, is_accepted

@@ -80,6 +80,7 @@ async def test_a_message_about_a_trade_reaches_only_the_other_party(lane: Street
         await MessagesApi(ben.participant).say(trade, "  ")
 
 
+@pytest.mark.slow
 async def test_a_message_to_an_offline_peer_survives_a_restart_and_arrives_once(
     lane: Street, tmp_path: Path
 ) -> None:
@@ -138,6 +139,7 @@ async def test_a_trade_that_ends_unconfirmed_reveals_no_address(lane: Street) ->
     assert ann.participant.messenger.about(trade) == []
 
 
+@pytest.mark.slow
 async def test_a_peer_that_cannot_decrypt_a_message_cannot_acknowledge_it(
     lane: Street,
 ) -> None:
@@ -173,6 +175,7 @@ async def test_a_message_addressed_to_someone_else_is_refused(lane: Street) -> N
     assert ben.participant.messenger.about(trade) == []
 
 
+@pytest.mark.slow
 async def test_messages_from_outsiders_stale_messages_and_floods_are_not_stored(
     lane: Street,
 ) -> None:
@@ -294,6 +297,7 @@ async def test_saving_does_not_block_the_node_and_a_message_is_saved_before_it_i
     await eventually(lambda: len(ann.participant.messenger.about(trade)) == 1)
 
 
+@pytest.mark.slow
 async def test_saved_messages_and_deletions_survive_a_restart(tmp_path):
     ann, path = SigningKey(b"a" * 32), with_database(tmp_path) / "talk.json"
     kept = message_store.MessageStore(path)

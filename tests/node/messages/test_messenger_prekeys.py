@@ -151,6 +151,7 @@ async def test_messages_still_arrive_after_both_parties_lose_their_prekeys(world
     assert received_texts(ben, lot) == ["A year.", "Or two."]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", [Setup.INTERMITTENT])
 @simulated_test
 async def test_connected_devices_recover_from_a_lost_prekey_at_once(world, ann, ben, setup):
@@ -164,6 +165,7 @@ async def test_connected_devices_recover_from_a_lost_prekey_at_once(world, ann, 
     assert received_texts(ben, lot) == ["A year."]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_tampered_envelope_is_rejected_and_not_reported_as_a_lost_prekey(world, ann, ben):
     await exchange_messages(ann, ben)

@@ -48,6 +48,7 @@ async def list_and_ask(ann: Household, ben: Household, text: str) -> bytes:
     return lot
 
 
+@pytest.mark.slow
 async def test_a_chat_about_a_listing_stays_one_thread_through_an_edit_and_a_trade(
     lane: Street,
 ) -> None:
@@ -102,6 +103,7 @@ async def test_a_question_to_an_offline_seller_arrives_when_it_is_back_online(la
     await eventually(lambda: [one["unread"] for one in list_threads(ann)] == [1])
 
 
+@pytest.mark.slow
 async def test_a_strangers_unanswered_questions_are_limited(lane: Street) -> None:
     ann, ben = await lane.start_connected("ann", "ben")
     lot = await list_and_ask(ann, ben, "0")

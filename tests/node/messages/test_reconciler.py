@@ -46,6 +46,7 @@ async def deliver(key, to, batch):
     return status
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("signer", "sender", "price"),
     [("anna", "ben", 1), ("ben", "ben", 4000), ("cy", "ben", 4000), ("anna", "cy", 4000)],
@@ -112,6 +113,7 @@ def test_a_malformed_or_oversized_batch_is_rejected(packed):
         decode_batch(packed)
 
 
+@pytest.mark.slow
 async def test_a_trade_event_that_arrives_after_its_author_requested_a_resend_is_sent_back(pair):
     anna, ben, _ = pair
     trade = await pair.agreed(await pair.listed(4000))
@@ -126,6 +128,7 @@ async def test_a_trade_event_that_arrives_after_its_author_requested_a_resend_is
     await anna.wait_for_trade(trade, lambda shown: shown["view"]["prices_minor"] == [3000])
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_clock_that_was_set_back_causes_no_endless_requests_to_resend(world, ann, ben):
     phone, batches = another_device(world, ann), set()

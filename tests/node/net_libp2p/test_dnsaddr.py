@@ -67,6 +67,7 @@ async def test_a_malformed_address_is_a_usage_error(address: str) -> None:
         await resolve(address, _Zone())
 
 
+@pytest.mark.slow
 async def test_a_redial_looks_the_name_up_again_and_skips_a_dead_address() -> None:
     ann, ben, moved = passby_node(1), passby_node(2), passby_node(2)
     zone = ann._dialler.lookup_txt = _Zone()

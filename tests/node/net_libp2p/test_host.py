@@ -143,6 +143,7 @@ async def test_shutdown_disconnects_every_peer() -> None:
         stop.set()
 
 
+@pytest.mark.slow
 async def test_messages_published_after_a_burst_and_a_quick_restart_are_delivered() -> None:
     listener, ear = (
         Libp2pNetwork(sha256(b"b").digest(), ["/ip4/127.0.0.1/tcp/0"]),

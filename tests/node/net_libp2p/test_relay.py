@@ -70,6 +70,7 @@ async def relayed() -> AsyncIterator[tuple[Libp2pNetwork, Libp2pNetwork, Libp2pN
             yield relay, hidden, other
 
 
+@pytest.mark.slow
 async def test_a_node_without_a_listener_is_reached_through_its_relay() -> None:
     async with relayed() as (relay, hidden, other):
         (address,) = hidden.addresses()
@@ -91,6 +92,7 @@ async def test_a_node_without_a_listener_is_reached_through_its_relay() -> None:
             assert await read_all(stream) == sent
 
 
+@pytest.mark.slow
 async def test_gossip_goes_through_a_circuit() -> None:
     async with relayed() as (_relay, hidden, other):
         ear = RecordingValidator()
@@ -178,6 +180,7 @@ async def test_a_relay_cannot_connect_a_dialler_to_an_impostor() -> None:
             assert impostor.peer_id not in other.peers()
 
 
+@pytest.mark.slow
 async def test_a_relay_limits_a_peers_circuits_and_closes_them_when_it_disconnects() -> None:
     async with relayed() as (relay, hidden, other):
         await other.connect(relay.addresses()[0])
@@ -194,6 +197,7 @@ async def test_a_relay_limits_a_peers_circuits_and_closes_them_when_it_disconnec
         await eventually(lambda: not relay._relay.service._circuits)
 
 
+@pytest.mark.slow
 async def test_a_circuit_ends_when_its_bytes_are_used_up(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("passby.node.net_libp2p.relay_service.RELAY_CIRCUIT_BYTES", 200_000)
     async with relayed() as (relay, hidden, other):
@@ -270,6 +274,7 @@ async def test_a_failed_handshake_through_a_relay_is_not_logged_as_a_bug(
     assert "a bug in the handler" not in caplog.text
 
 
+@pytest.mark.slow
 async def test_a_blocked_peer_cannot_connect_through_a_relay() -> None:
     async with relayed() as (_relay, hidden, other):
         hidden.gate.blocked.add(Block("peer", other.peer_id, 1))

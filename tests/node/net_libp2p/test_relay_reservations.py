@@ -55,6 +55,7 @@ class ScriptedRelay:
         pass
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("configured", [False, True])
 @pytest.mark.parametrize(
     ("remaining_s", "interval_s"),

@@ -248,6 +248,7 @@ async def test_a_stream_moves_to_a_direct_connection() -> None:
             await assert_echoes(stream, bytes(range(256)) * 4096)
 
 
+@pytest.mark.slow
 async def test_a_relayed_stream_reports_errors_like_a_direct_stream() -> None:
     async def refuse(stream: Stream) -> None:
         await stream.receive_some()
@@ -269,6 +270,7 @@ async def test_a_relayed_stream_reports_errors_like_a_direct_stream() -> None:
             await stream.receive_some()
 
 
+@pytest.mark.slow
 async def test_an_attempt_to_migrate_an_unknown_stream_is_reset() -> None:
     async with pair() as (source, target):
         segment = await source.open_stream(target.peer_id, MIGRATE_PROTOCOL)
@@ -295,6 +297,7 @@ async def test_resetting_relayed_streams_does_not_bypass_the_per_peer_handler_li
         assert len(started) == STREAMS_PER_PEER_MAX
 
 
+@pytest.mark.slow
 async def test_a_large_backup_is_not_sent_through_a_limited_relay() -> None:
     async with pair() as (source, target):
         target.handle("/passby/backup/1", read_all)

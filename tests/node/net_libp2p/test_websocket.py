@@ -142,6 +142,7 @@ def test_x_forwarded_for_is_used_only_from_a_trusted_proxy_and_for_a_public_addr
     assert client == (expected and ip_address(expected))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("suffix", ["tls/ws", "wss", "wss/http-path/a%2Fb"])
 async def test_a_large_stream_passes_through_a_tls_proxy(
     suffix: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

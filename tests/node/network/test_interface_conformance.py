@@ -311,6 +311,7 @@ async def test_a_peer_disconnected_on_purpose_is_not_redialled(maker: NetworkFac
         assert a.peers() == {}
 
 
+@pytest.mark.slow
 async def test_an_unblocked_or_unbanned_peer_is_redialled(maker: NetworkFactory) -> None:
     async with pair(maker) as (a, b):
         blocked = a.gate.blocked
@@ -495,6 +496,7 @@ async def test_an_exception_in_a_gossip_validator_ignores_only_that_message(
     assert "a bug in the gossip validator" in caplog.text
 
 
+@pytest.mark.slow
 async def test_streams_beyond_the_limit_are_refused_and_the_others_keep_working(
     maker: NetworkFactory,
 ) -> None:

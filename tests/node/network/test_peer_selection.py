@@ -185,6 +185,7 @@ async def test_a_malformed_response_is_a_remote_error(answer: bytes) -> None:
         assert node.known.count == 0
 
 
+@pytest.mark.slow
 async def test_requests_over_the_rate_limit_get_empty_responses() -> None:
     hub, ann, bea = make_node("hub"), make_node("ann"), make_node("bea")
     async with running(hub, ann, bea):
@@ -225,6 +226,7 @@ async def test_a_node_with_enough_peers_keeps_dialling_until_they_span_three_sub
         assert not wants_more(me.network.peers())
 
 
+@pytest.mark.slow
 async def test_anchors_are_dialled_first_after_a_restart(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

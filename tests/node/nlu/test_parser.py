@@ -78,6 +78,7 @@ def test_each_value_records_its_source_words() -> None:
 IDS = st.text("0123456789abcdef", min_size=8, max_size=12)
 
 
+@pytest.mark.slow
 @given(
     IDS,
     st.sampled_from([
@@ -112,6 +113,7 @@ def test_known_names_distinguish_a_person_from_an_item() -> None:
         assert found.values == {field: "lamp"}
 
 
+@pytest.mark.slow
 @given(
     st.lists(
         st.sampled_from(sorted({word for said in UNAMBIGUOUS_SENTENCES for word in said.split()}))
@@ -121,6 +123,7 @@ def test_arbitrary_words_never_raise(words: list[str]) -> None:
     read(" ".join(words), NOW)
 
 
+@pytest.mark.slow
 @given(st.text(max_size=60))
 def test_arbitrary_text_never_raises(text: str) -> None:
     read(text, NOW)

@@ -27,6 +27,7 @@ async def notified_at(user, at_ms):
     return [text for text in notification_texts(user) if text not in earlier]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_the_seller_is_reminded_two_days_before_a_listing_expires(world, ann, ben):
     async with online_session(ann) as node:

@@ -45,6 +45,7 @@ def test_the_nodes_money_format_follows_its_settings_independently_of_a_requests
         assert money_with_sign(2000, "USD") == "20,00 USD"
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_notification_shows_a_currency_symbol_even_if_triggered_by_a_cli_request(
     world, ann, ben

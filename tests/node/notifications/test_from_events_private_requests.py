@@ -14,6 +14,7 @@ from tests.node.strangers import (
 from passby.node.network.blocklist import Block
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_the_notification_of_a_new_buyers_request_includes_their_name_and_message(
     world, ann, ben

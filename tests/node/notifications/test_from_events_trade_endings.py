@@ -40,6 +40,7 @@ async def test_the_lender_is_notified_that_a_returned_item_can_be_relisted() -> 
         assert reminder_texts(bens) == []
 
 
+@pytest.mark.slow
 async def test_the_buyer_is_notified_when_the_trade_can_be_rated() -> None:
     async with street(MemoryNetworkFactory()) as lane:
         ann, ben = await lane.start_connected("ann", "ben")

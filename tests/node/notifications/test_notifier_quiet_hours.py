@@ -38,6 +38,7 @@ async def test_delivery_resumes_when_the_quiet_hours_end(driver, seller):
     assert delivered == ["Hello"]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_delivery_resumes_when_the_quiet_hours_are_turned_off(driver, seller):
     delivered = await hold_back(driver, "11:00-20:00")

@@ -348,6 +348,7 @@ def test_an_invalid_product_code_is_rejected(text: str) -> None:
         parse_gtin(text, padded=True)
 
 
+@pytest.mark.slow
 def test_the_parsers_import_no_heavy_modules() -> None:
     code = (
         "import sys, passby.node.parsing.amounts, passby.node.parsing.prices\n"

@@ -128,6 +128,7 @@ def test_the_country_decides_what_a_separator_in_a_price_means() -> None:
         parse_money("1.500 €", "EUR")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("language", ["en", "de"])
 def test_formatted_money_and_times_parse_back_to_the_same_values_in_every_country(
     language: str,

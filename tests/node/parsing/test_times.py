@@ -129,6 +129,7 @@ def test_a_formatted_time_round_trips_to_the_minute(at_ms: int) -> None:
     assert parse_moment(show_until(minute, utc), 0, utc) == minute
 
 
+@pytest.mark.slow
 @given(
     st.one_of(
         st.text(max_size=40),

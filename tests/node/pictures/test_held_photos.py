@@ -50,6 +50,7 @@ def photo_bytes(world):
     return sum(path.stat().st_size for path in world.folder.glob("Hub/pictures/*/*"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("setup", "uptime_h", "has_large"),
     [(Setup.COMMUNITY, 1, True), (Setup.NEIGHBOUR, 24, True), (Setup.NEIGHBOUR, 1, False)],
@@ -80,6 +81,7 @@ async def test_a_peer_stores_all_thumbnails_when_a_sellers_photos_exceed_the_quo
         assert all([await node.pictures.get(photo, PictureSize.SMALL) for photo in photos])
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_the_photo_of_a_closed_offer_is_deleted(world, ann, ben):
     with_photos(world)

@@ -179,6 +179,7 @@ async def test_a_photo_is_fetched_from_any_peer_and_a_peer_that_sends_wrong_data
         assert await at_ann.get(picture, LARGE) is None
 
 
+@pytest.mark.slow
 async def test_a_photo_is_fetched_over_several_hops(tmp_path: Path) -> None:
     async with street(MemoryNetworkFactory()) as here:
         row = [await here.open(name) for name in ("ann", "ben", "cleo", "dan")]
@@ -206,6 +207,7 @@ async def test_a_photo_is_fetched_through_a_peer_that_has_many_peers(tmp_path: P
             assert await buyer.get(named[:HASH_BYTES], size)
 
 
+@pytest.mark.slow
 async def test_the_users_own_photo_is_deleted_a_month_after_its_offer_expires(
     tmp_path: Path,
 ) -> None:

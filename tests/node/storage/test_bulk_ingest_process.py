@@ -85,6 +85,7 @@ def test_the_helper_process_stores_the_same_data_as_an_in_process_writer(
         store.close()
 
 
+@pytest.mark.slow
 def test_frames_before_an_invalid_one_are_stored_and_later_ones_are_not(
     path: Path, records: list[Record]
 ) -> None:

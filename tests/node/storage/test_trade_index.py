@@ -24,6 +24,7 @@ async def lane() -> AsyncIterator[Street]:
         yield here
 
 
+@pytest.mark.slow
 async def test_trades_are_found_by_party_and_by_listing(lane: Street) -> None:
     ann, ben = await lane.start_connected("ann", "ben")
     chains = ann.participant.chains
@@ -46,6 +47,7 @@ async def test_trades_are_found_by_party_and_by_listing(lane: Street) -> None:
     assert not any(pending_proposals(chains, lot, chains.now_ms()))
 
 
+@pytest.mark.slow
 async def test_sales_totals_include_a_new_trade_without_rereading_old_ones(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:

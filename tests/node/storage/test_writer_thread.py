@@ -100,6 +100,7 @@ async def test_concurrent_appends_form_one_chain(path: Path) -> None:
             assert after.entry.body.prev == before.entry.id
 
 
+@pytest.mark.slow
 async def test_all_writes_complete_when_the_queue_overflows(path: Path) -> None:
     async with open_storage(path, OWN) as storage:
         outcomes: list[object] = []

@@ -164,6 +164,7 @@ async def test_waiting_for_one_chain_to_be_stored_does_not_wait_for_the_rest_of_
     assert node.backlog.entries > 40
 
 
+@pytest.mark.slow
 async def test_downloads_use_at_most_two_bulk_transactions_at_once(
     autojump_clock: object, node: SlowNode
 ) -> None:
@@ -216,6 +217,7 @@ async def publish(shop: Household, slow: Household) -> int:
     return max(sizes)
 
 
+@pytest.mark.slow
 async def test_a_slow_node_keeps_its_backlog_bounded_and_catches_up(
     autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -141,6 +141,7 @@ async def test_a_new_node_that_stores_only_the_sellers_chain_tail_can_complete_a
     assert_audit_is_clean(ben)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("public_trades")
 async def test_a_buyers_latest_proposals_stay_stored_when_newer_entries_exceed_the_quota(
     here: Street,
@@ -160,6 +161,7 @@ async def test_a_buyers_latest_proposals_stay_stored_when_newer_entries_exceed_t
     await ben.wait_for_trade(trades[-1], TradeState.CONFIRMED)
 
 
+@pytest.mark.slow
 async def test_a_peer_serves_its_partial_copy_of_a_chain_while_the_author_is_offline(
     here: Street,
 ) -> None:
@@ -213,6 +215,7 @@ async def test_listings_are_hidden_while_newer_entries_are_known_but_unavailable
         assert not cyd.participant.chains.partial
 
 
+@pytest.mark.slow
 async def test_listings_are_hidden_if_their_author_disconnects_before_sending_announced_entries(
     here: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -229,6 +232,7 @@ async def test_listings_are_hidden_if_their_author_disconnects_before_sending_an
     assert ben.participant.chains.is_outdated(ann.author)
 
 
+@pytest.mark.slow
 async def test_a_long_download_that_breaks_off_never_shows_a_closed_listing(
     here: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -377,6 +381,7 @@ async def test_a_proposal_is_no_longer_an_open_trade_once_the_buyers_chain_is_ev
     assert not ann.participant.trading.trade_service._open.watches(trade)
 
 
+@pytest.mark.slow
 async def test_a_fork_within_the_tail_is_proven(here: Street) -> None:
     ann, ben, cyd = [await here.open(name) for name in ("ann", "ben", "cyd")]
     cheat = sybil("cheat", 200)
@@ -406,6 +411,7 @@ async def test_a_stored_chain_prefix_that_fills_the_quota_is_replaced_by_the_new
     assert not ben.has_lot(oldest)
 
 
+@pytest.mark.slow
 async def test_a_partial_chain_is_not_announced_to_an_older_peer(
     here: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -76,6 +76,7 @@ async def test_two_users_complete_a_trade_through_a_peer_in_a_distant_cell() -> 
         await complete(taker, lister, lot)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("public_trades")
 async def test_a_distant_follower_of_a_buyer_sees_a_public_trade_without_following_the_seller() -> (
     None

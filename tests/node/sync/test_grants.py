@@ -99,6 +99,7 @@ async def test_all_listings_of_an_offline_member_can_be_loaded_from_the_communit
         assert not node.web_of_trust.has(ann.key.public)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", [Setup.COMMUNITY])
 @simulated_test
 async def test_a_full_storage_pool_for_community_members_evicts_its_largest_chain(

@@ -79,6 +79,7 @@ def hops(homes: list[Household]) -> list[int | None]:
     return [home.participant.replication.ways.hops.get(homes[0].author) for home in homes[1:]]
 
 
+@pytest.mark.slow
 async def test_a_node_switches_to_a_shorter_path_at_once_and_falls_back_when_a_path_breaks(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
@@ -93,6 +94,7 @@ async def test_a_node_switches_to_a_shorter_path_at_once_and_falls_back_when_a_p
         await eventually(lambda: hops([ann, homes[3]]) == [3])
 
 
+@pytest.mark.slow
 async def test_a_peer_that_claims_a_short_path_but_withholds_entries_is_not_chosen_again(
     monkeypatch: pytest.MonkeyPatch, autojump_clock: trio.testing.MockClock
 ) -> None:
@@ -142,6 +144,7 @@ async def test_the_previous_source_is_used_again_when_the_nearer_one_leaves(
         await eventually(lambda: hops([ann, eve]) == [3])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hops_to_author", [1, 2])
 async def test_the_nearest_source_is_used_again_after_it_stalled_during_an_overload(
     monkeypatch, autojump_clock, hops_to_author

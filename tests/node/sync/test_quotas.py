@@ -94,6 +94,7 @@ async def test_a_chain_over_the_stranger_quota_stops_syncing_while_its_vouch_is_
     await eventually(lambda: stored_count(ben, ann) == 111)
 
 
+@pytest.mark.slow
 async def test_a_friend_of_a_friend_gets_more_than_a_strangers_quota(here: Street) -> None:
     ann, ben, cyd = await here.start_connected("ann", "ben", "cyd")
     await ann.vouch(ben)
@@ -177,6 +178,7 @@ async def test_entries_over_the_quota_are_fetched_as_it_grows_each_day(
     await eventually(lambda: stored_count(ben, ann) == 101)
 
 
+@pytest.mark.slow
 async def test_a_friend_of_a_friend_never_gets_less_storage_quota_than_a_stranger(
     here: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -66,6 +66,7 @@ async def test_new_entries_are_forwarded_without_gossip_and_only_within_the_quot
             )
 
 
+@pytest.mark.slow
 async def test_a_burst_of_40_entries_reaches_a_peer_three_hops_away(
     autojump_clock: object,
 ) -> None:
@@ -99,6 +100,7 @@ async def test_an_edited_offer_never_disappears_from_the_book_during_the_change(
         assert open_ == {before + 2}
 
 
+@pytest.mark.slow
 async def test_a_peer_that_does_not_support_chain_subscriptions_is_notified_by_gossip(
     autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -137,6 +139,7 @@ async def test_evicting_an_author_ends_the_subscription_to_their_chain(
         await eventually(lambda: ann.author not in sources)
 
 
+@pytest.mark.slow
 async def test_a_peer_that_claims_a_chain_and_disconnects_does_not_block_other_sources(
     autojump_clock: object,
 ) -> None:
@@ -169,6 +172,7 @@ def test_a_chain_subscription_with_an_invalid_sequence_range_is_refused(
     assert refusal_code(other, said) is Code.BAD_FIELD
 
 
+@pytest.mark.slow
 async def test_sync_tasks_do_not_wake_up_while_the_network_is_idle(autojump_clock: object) -> None:
     woken: list[str] = []
 

@@ -92,6 +92,7 @@ class Trickle:
             link.ring()
 
 
+@pytest.mark.slow
 async def test_a_peer_that_was_stalled_during_a_request_is_asked_again(
     monkeypatch: pytest.MonkeyPatch, autojump_clock: trio.testing.MockClock
 ) -> None:

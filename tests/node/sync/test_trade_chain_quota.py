@@ -79,6 +79,7 @@ async def test_a_flood_of_trade_chains_does_not_evict_listings_or_accepted_trade
     await eventually(lambda: cyd.has_lot(lot))
 
 
+@pytest.mark.slow
 async def test_a_third_party_evicts_a_trade_chain_along_with_the_sellers_but_the_parties_keep_it(
     lane, monkeypatch
 ):

@@ -90,6 +90,7 @@ def copy_of(household: Household, *authors: bytes) -> MemoryStore:
     return store
 
 
+@pytest.mark.slow
 async def test_a_trade_chain_syncs_to_followers_of_the_seller_but_not_to_followers_of_the_buyer(
     lane,
 ):
@@ -106,6 +107,7 @@ async def test_a_trade_chain_syncs_to_followers_of_the_seller_but_not_to_followe
     await cyd.wait_for_trade(trade.id, TradeState.PROPOSED)
 
 
+@pytest.mark.slow
 async def test_a_private_purchase_completes_through_a_peer_outside_the_offers_cell(lane):
     ann, ben = await lane.open("ann"), await lane.open("ben")
     relay = await lane.open("relay", home=FAR)
@@ -113,6 +115,7 @@ async def test_a_private_purchase_completes_through_a_peer_outside_the_offers_ce
     await settled(ben, ann)
 
 
+@pytest.mark.slow
 async def test_nodes_unsubscribe_from_a_trade_chain_once_the_trade_is_settled(lane):
     ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     trade = await propose(ben, ann)
@@ -125,6 +128,7 @@ async def test_nodes_unsubscribe_from_a_trade_chain_once_the_trade_is_settled(la
     await eventually(lambda: not any(chain in node.replication.eager.at for node in nodes))
 
 
+@pytest.mark.slow
 async def test_the_sync_scope_names_neither_the_trade_chain_nor_a_trade_partner_who_is_nearby(lane):
     """A partner in a subscribed map cell is already covered by that cell."""
     ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
@@ -157,6 +161,7 @@ async def test_a_cancellation_is_marked_unsent_until_a_peer_has_received_it(lane
     await eventually(lambda: ann.trade(trade.id).cancels)
 
 
+@pytest.mark.slow
 async def test_a_step_that_was_sent_before_a_restart_counts_as_replicated(lane, monkeypatch):
     monkeypatch.setattr("passby.node.sync._progress._UNREQUESTED_S", 0)
     ann, ben = await lane.start_connected("ann", "ben")
@@ -206,6 +211,7 @@ async def test_a_peers_claim_of_a_longer_trade_chain_blocks_signing_until_it_tim
     await service(ben).cancel(trade.id)
 
 
+@pytest.mark.slow
 async def test_a_buyer_who_lost_a_trade_chain_fetches_it_from_a_peer_that_follows_the_seller(
     lane, tmp_path: Path
 ):
@@ -233,6 +239,7 @@ async def test_a_declined_purchase_stays_readable_after_the_sellers_older_entrie
     assert ben.trade(trade.id).state is TradeState.DECLINED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("role", ["buyer", "seller"])
 async def test_a_backup_with_no_room_for_other_users_chains_still_restores_a_whole_trade(
     lane, tmp_path: Path, role
@@ -254,6 +261,7 @@ async def test_a_backup_with_no_room_for_other_users_chains_still_restores_a_who
     assert (restored.state, restored.taker) == (TradeState.SETTLED, ben.author)
 
 
+@pytest.mark.slow
 async def test_a_sellers_friend_enters_the_buyers_sync_scope_only_once_the_buyer_vouches(
     lane,
 ):
@@ -273,6 +281,7 @@ async def distant_pair(lane: Street) -> tuple[Household, Household]:
     return seller, buyer
 
 
+@pytest.mark.slow
 async def test_the_sync_scope_includes_a_distant_seller_during_a_trade_unless_a_route_covers_them(
     lane,
 ):
@@ -291,6 +300,7 @@ async def test_the_sync_scope_includes_a_distant_seller_during_a_trade_unless_a_
     assert not scope_authors(ben)
 
 
+@pytest.mark.slow
 async def test_the_sync_scope_includes_a_distant_lender_until_the_item_is_returned(lane):
     ann, ben = await distant_pair(lane)
     trade = await lent_trade(ann, ben)

@@ -70,6 +70,7 @@ async def test_accepting_after_a_price_cut_trades_at_the_lower_price(lane: Stree
     assert instead.state is TradeState.CONFIRMED
 
 
+@pytest.mark.slow
 async def test_accepting_again_from_a_stale_page_changes_nothing(lane: Street) -> None:
     ann, ben = await lane.start_connected("ann", "ben")
     lot, before = await request_then_edit(ann, ben, price={**PRICE, "minor": 1300})
@@ -113,6 +114,7 @@ async def test_a_buyer_who_was_offline_also_pays_the_lower_price(lane: Street) -
     await eventually(lambda: amounts_owed(ann) == amounts_owed(ben) == [1300])
 
 
+@pytest.mark.slow
 async def test_accepting_after_a_price_rise_keeps_the_requested_price(lane: Street) -> None:
     ann, ben = await lane.start_connected("ann", "ben")
     _, before = await request_then_edit(ann, ben, price={**PRICE, "minor": 2000})
@@ -120,6 +122,7 @@ async def test_accepting_after_a_price_rise_keeps_the_requested_price(lane: Stre
     await eventually(lambda: amounts_owed(ben) == [1500])
 
 
+@pytest.mark.slow
 async def test_a_price_cut_needs_the_buyers_consent_if_the_pickup_location_changed_too(
     lane: Street,
 ) -> None:

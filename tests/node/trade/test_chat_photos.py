@@ -99,6 +99,7 @@ async def test_chat_photos_arrive_both_ways_and_the_mailbox_node_cannot_read_the
     assert world.hub.node.mailbox_server.room.all() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", [Setup.INTERMITTENT])
 @simulated_test
 async def test_a_neighbour_delivers_a_stored_chat_photo_after_restarting(world, ann, ben, setup):
@@ -111,6 +112,7 @@ async def test_a_neighbour_delivers_a_stored_chat_photo_after_restarting(world, 
         assert await has_photo(ann)
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_chat_photo_is_forwarded_through_a_node_whose_mailbox_is_off(world, ann, ben):
     lot = await publish_offer(ann)
@@ -124,6 +126,7 @@ async def test_a_chat_photo_is_forwarded_through_a_node_whose_mailbox_is_off(wor
         assert await has_photo(ann)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
 async def test_polling_the_status_of_a_photo_in_a_mailbox_does_not_upload_it_again(
@@ -200,6 +203,7 @@ async def test_photos_for_an_offline_recipient_do_not_block_other_photos_and_arr
         assert [await has_photo(cem, number) for number in (0, 1)] == [True, True]
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_deleted_photo_is_erased_and_a_late_copy_does_not_restore_it(world, ann, ben):
     lot = await publish_offer(ann)
@@ -214,6 +218,7 @@ async def test_a_deleted_photo_is_erased_and_a_late_copy_does_not_restore_it(wor
     assert (files(world, ann), message_states(ann, lot)) == ([], [])
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_blocked_persons_photo_is_refused(world, ann, ben):
     lot = await publish_offer(ann)

@@ -60,6 +60,7 @@ async def test_a_deposit_is_tracked_from_the_request_until_it_is_paid_back(pair:
     assert anna.open_trades() == ben.open_trades() == []
 
 
+@pytest.mark.slow
 async def test_a_paid_deposit_is_due_for_refund_once_a_rescheduled_pickup_is_missed(
     pair: Pair,
 ) -> None:
@@ -96,6 +97,7 @@ async def test_a_request_fails_if_a_lower_deposit_was_shown(pair: Pair) -> None:
     assert pair.ben.open_trades() == []
 
 
+@pytest.mark.slow
 async def test_a_client_unaware_of_deposits_requests_the_loan_without_one(pair: Pair) -> None:
     lot = await pair.listed(500, amount=3, lent_s=86_400, deposit_minor=2000)
     for seen in ([], [{"total_minor": 500}], [{"text": "Deposit: 20.00 EUR"}]):
@@ -143,6 +145,7 @@ async def test_a_deposit_payment_reported_by_only_one_party_stays_unconfirmed(pa
     assert (ben.open_trades(), ben.trades.trade(trade)["needs_reply"]) == ([trade], True)
 
 
+@pytest.mark.slow
 async def test_a_lenders_claim_to_have_refunded_the_deposit_is_ignored_during_the_loan(
     pair: Pair,
 ) -> None:
@@ -183,6 +186,7 @@ async def test_a_deposit_is_still_tracked_after_old_chat_messages_are_evicted(
     assert shown["deposits"][0]["state"] == "to_return"
 
 
+@pytest.mark.slow
 async def test_a_loan_at_a_negotiated_price_requires_the_borrower_to_confirm_the_deposit(
     pair: Pair,
 ) -> None:
@@ -197,6 +201,7 @@ async def test_a_loan_at_a_negotiated_price_requires_the_borrower_to_confirm_the
     assert (await anna.wait_for_state(trade, "CONFIRMED"))["legs"][0]["deposit_minor"] == 2000
 
 
+@pytest.mark.slow
 async def test_a_loan_request_that_omits_the_deposit_needs_manual_acceptance_and_has_no_deposit(
     pair: Pair,
 ) -> None:

@@ -143,6 +143,7 @@ async def test_an_acceptance_with_an_impossible_date_reserves_nothing(pair):
     assert pair.anna.trades.trade(trade)["state"] == "PROPOSED"
 
 
+@pytest.mark.slow
 async def test_the_return_date_of_an_interrupted_loan_request_is_sent_on_recovery(pair):
     lot, return_ms = await pair.listed(500, lent_s=WEEK_S), pair.street.clock() + DAY_MS
     disk_full = LocalError("The disk is full.", exit_code=Exit.IO)

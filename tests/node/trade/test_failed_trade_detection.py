@@ -138,6 +138,7 @@ async def test_a_waiting_buyer_is_notified_if_the_item_is_withdrawn_or_sold(
     assert await at_bos.next_event() == ("gone", "“Drill” has gone to somebody else.")
 
 
+@pytest.mark.slow
 async def test_an_item_reserved_for_the_buyers_other_request_has_not_gone_to_somebody_else(
     lane: Street,
 ) -> None:
@@ -215,6 +216,7 @@ async def test_the_other_party_is_notified_of_a_cancelled_or_unconfirmed_reserva
     await eventually(lambda: any("request it again" in text for text in status_messages(bo)))
 
 
+@pytest.mark.slow
 async def test_repeated_requests_and_withdrawals_do_not_hide_other_failed_trades(
     lane: Street,
 ) -> None:

@@ -24,6 +24,7 @@ def _after_agreement(trade: TradeJson) -> set[str]:
     }
 
 
+@pytest.mark.slow
 async def test_the_recipient_marks_a_gift_as_collected_without_a_code(pair: Pair) -> None:
     trade = await pair.agreed(await pair.listed(0))
     for __ in range(2):
@@ -37,6 +38,7 @@ async def test_the_recipient_marks_a_gift_as_collected_without_a_code(pair: Pair
     assert [line["event"] for line in shown["talk"]] == ["Marked as collected."]
 
 
+@pytest.mark.slow
 async def test_a_gift_settles_once_both_giver_and_recipient_mark_it_as_collected(
     pair: Pair,
 ) -> None:
@@ -77,6 +79,7 @@ async def test_a_gift_marked_collected_only_by_the_giver_is_neither_a_handover_n
     assert "giver alone" in str(finding)
 
 
+@pytest.mark.slow
 async def test_a_sale_cannot_be_marked_as_collected(pair: Pair) -> None:
     trade = await pair.agreed(await pair.listed(500))
     for trader in (pair.anna, pair.ben):

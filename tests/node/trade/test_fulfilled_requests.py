@@ -157,6 +157,7 @@ async def test_proposing_a_zero_amount_is_refused_even_if_a_wanted_listing_has_a
         await trades_api(ben).propose(ProposeBody(lot.hex(), 0))
 
 
+@pytest.mark.slow
 async def test_a_purchase_is_not_linked_to_a_wanted_listing_if_ambiguous_or_the_user_opts_out(
     lane: Street,
 ) -> None:

@@ -75,6 +75,7 @@ async def test_a_discount_after_the_payment_becomes_a_refund(pair: Pair) -> None
     assert anna.open_trades() == ben.open_trades() == []
 
 
+@pytest.mark.slow
 async def test_a_short_delivery_is_recorded_in_the_ledger_and_priced_pro_rata(pair: Pair) -> None:
     anna, ben, __ = pair
     trade = await _delivered(pair, 50, amount=6)
@@ -147,6 +148,7 @@ async def _send_step(pair: Pair, trade: str, action: str, report: IssueReport) -
     return pair.anna.trades.trade(trade)
 
 
+@pytest.mark.slow
 async def test_issue_reports_that_contradict_the_trades_terms_are_ignored(pair: Pair) -> None:
     trade = await pair.hand_over(await pair.agreed(await pair.listed(4000, lent_s=86_400)))
     for report in (
@@ -159,6 +161,7 @@ async def test_issue_reports_that_contradict_the_trades_terms_are_ignored(pair: 
     assert pair.anna.debts(trade) == [(4000, True, False)]
 
 
+@pytest.mark.slow
 async def test_an_issue_reported_after_the_deadline_does_not_put_the_payment_on_hold(
     pair: Pair,
 ) -> None:
@@ -168,6 +171,7 @@ async def test_an_issue_reported_after_the_deadline_does_not_put_the_payment_on_
     assert pair.anna.debts(trade) == [(4000, True, False)]
 
 
+@pytest.mark.slow
 async def test_a_dispute_before_the_seller_responds_is_ignored_and_does_not_extend_the_payment_hold(
     pair: Pair,
 ) -> None:

@@ -70,6 +70,7 @@ async def test_the_latest_rating_is_published_once_the_payment_is_received(agree
     await eventually(lambda: stars(ann, trade) == [5])
 
 
+@pytest.mark.slow
 async def test_a_pending_rating_is_dropped_when_the_trade_is_disputed(
     agreed: Agreed, tmp_path: Path
 ) -> None:
@@ -81,6 +82,7 @@ async def test_a_pending_rating_is_dropped_when_the_trade_is_disputed(
     await eventually(lambda: trade.hex() not in (tmp_path / "ratings.json").read_text())
 
 
+@pytest.mark.slow
 async def test_a_lenders_rating_waits_until_the_item_is_returned(autojump_clock: object) -> None:
     async with street(MemoryNetworkFactory()) as lane:
         ann, ben = await lane.start_connected("ann", "ben")

@@ -91,6 +91,7 @@ async def test_quotes_and_bids_are_capped_at_the_per_person_limit(lane: Street) 
     assert [isinstance(one, Quote | Bid) and one.amount for one in bodies] == [100, 100]
 
 
+@pytest.mark.slow
 async def test_a_bid_is_answered_with_a_quote_and_an_unsolicited_quote_is_refused(
     lane: Street,
 ) -> None:
@@ -127,6 +128,7 @@ async def test_a_seller_cannot_accept_a_proposal_below_the_quoted_price(lane: St
         await ann.participant.trading.trade_service.accept(trade)
 
 
+@pytest.mark.slow
 async def test_a_quote_is_valid_only_for_its_recipient(lane: Street) -> None:
     ann, ben, eve = await lane.start_connected("ann", "ben", "eve")
     message = await send_quote(ann, ben, 150)
@@ -160,6 +162,7 @@ async def test_the_later_of_two_quotes_in_the_same_millisecond_wins(
     )
 
 
+@pytest.mark.slow
 async def test_a_quote_is_good_for_one_trade(lane: Street) -> None:
     ann, ben = await lane.start_connected("ann", "ben")
     message = await send_quote(ann, ben, 150)
@@ -308,6 +311,7 @@ async def test_a_minimum_price_must_be_for_an_own_offer_and_not_above_its_asking
         await ann.list(lowest=low)
 
 
+@pytest.mark.slow
 async def test_quoted_goods_can_be_delivered_by_a_carrier(lane: Street) -> None:
     ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     message = await send_quote(ann, ben, 150, 2 * HOUR_MS)

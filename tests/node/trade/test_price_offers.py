@@ -38,6 +38,7 @@ async def _replacement(pair: Pair, request: str, price: str) -> str:
     return live
 
 
+@pytest.mark.slow
 async def test_a_counter_offer_becomes_the_signed_price(pair: Pair, monkeypatch) -> None:
     monkeypatch.setattr("passby.node.api._delivery_wait._WAIT_S", 0)  # return before Anna answers
     anna, ben, __ = pair
@@ -104,6 +105,7 @@ async def test_agreeing_on_a_new_price_replaces_the_pending_request_with_a_new_t
     await _replacement(pair, request, "40" if answer == "counter" else "35")
 
 
+@pytest.mark.slow
 async def test_after_a_price_cut_the_request_links_to_its_replacement_trade(pair: Pair) -> None:
     anna, ben, __ = pair
     lot = await pair.listed(4500)
@@ -128,6 +130,7 @@ async def test_a_seller_who_offered_a_lower_price_can_no_longer_accept_the_origi
     assert not anna.trades.trade(request)["legs"][0]["reserved"]
 
 
+@pytest.mark.slow
 async def test_a_sellers_higher_price_replaces_a_request_only_once_the_buyer_accepts_it(
     pair: Pair,
 ) -> None:

@@ -227,6 +227,7 @@ async def test_address_and_bank_details_expire_even_if_the_seller_never_confirms
             assert details(ben, trade) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", [Setup.INTERMITTENT])
 @simulated_test
 async def test_deleting_a_chat_erases_sent_text_from_disk_even_if_the_mailbox_peer_is_offline(
@@ -269,6 +270,7 @@ async def test_deleting_a_chat_keeps_the_notification_of_an_unanswered_trade_req
         assert len(inbox(ann)) == 1
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_deleting_a_chat_clears_an_unread_request_for_a_listing_that_was_removed(
     world, ann, ben

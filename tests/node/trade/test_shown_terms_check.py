@@ -170,6 +170,7 @@ async def test_a_repeated_accept_succeeds_only_if_it_sends_the_terms_that_were_a
             await trades.step(trade.hex(), "accept", StepBody(seen=[other]))
 
 
+@pytest.mark.slow
 async def test_the_shown_price_of_a_bundle_with_delivery_is_checked_per_item_or_as_a_total(
     lane: Street,
 ) -> None:

@@ -146,6 +146,7 @@ async def test_items_from_two_lenders_can_be_returned_in_either_order(lane: Stre
         await ben_sees("returned", lister)
 
 
+@pytest.mark.slow
 async def test_all_stock_is_released_when_one_of_several_sellers_declines(lane: Street) -> None:
     ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     here, there = await ann.list(amount=100), await cyd.list(amount=200)

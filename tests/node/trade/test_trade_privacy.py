@@ -191,6 +191,7 @@ async def test_an_offer_without_the_private_buyers_flag_can_only_be_bought_publi
     assert (await service(ben).propose(lot, 1)).propose.author == ben.author
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fields", "is_vouched", "refusal"),
     [({"per_person": 1}, True, "At most"), ({}, False, "one reservation at a time")],
@@ -209,6 +210,7 @@ async def test_per_buyer_limits_apply_across_separate_private_purchases(
         await service(ann).accept(second)
 
 
+@pytest.mark.slow
 async def test_a_blocked_buyers_private_request_is_hidden_and_cannot_be_accepted(
     autojump_clock, lane
 ):
@@ -252,6 +254,7 @@ async def test_a_request_in_another_persons_name_is_ignored(autojump_clock, lane
         await service(ann).accept(trade)
 
 
+@pytest.mark.slow
 async def test_the_seller_learns_the_name_of_a_buyer_it_has_never_met(autojump_clock, lane):
     ann, ben, cleo = await lane.open("ann"), await lane.open(BUYER), await lane.open("cleo")
     await cleo.join(ann, ben)
@@ -264,6 +267,7 @@ async def test_the_seller_learns_the_name_of_a_buyer_it_has_never_met(autojump_c
     assert set(filter(None, seen)) == {BUYER}
 
 
+@pytest.mark.slow
 async def test_an_outsider_cannot_identify_a_trades_parties_from_their_response_to_a_message(
     autojump_clock, lane
 ):

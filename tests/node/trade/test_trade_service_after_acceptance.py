@@ -152,6 +152,7 @@ async def test_an_overdue_loan_is_shown_to_both_and_resolved_by_the_return(
     assert audit_notes(ben) == ["trade incident, no rule broken: the loan was returned 72 h late"]
 
 
+@pytest.mark.slow
 async def test_a_loan_for_fixed_dates_is_due_on_its_end_date_even_if_picked_up_early(
     lane: Street,
 ) -> None:

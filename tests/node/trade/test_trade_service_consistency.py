@@ -341,6 +341,7 @@ async def test_each_of_two_lenders_has_its_own_return_code(lane: Street) -> None
         await eventually(lambda at=number, one=giver: shown(one, trade)["legs"][at]["returned"])
 
 
+@pytest.mark.slow
 async def test_the_giver_is_asked_to_confirm_a_gift_received_without_a_handover(
     lane: Street,
 ) -> None:

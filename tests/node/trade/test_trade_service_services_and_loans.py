@@ -48,6 +48,7 @@ async def fulfilled(lister: Household, taker: Household, trade: bytes) -> None:
         await household.wait_for_trade(trade, TradeState.SETTLED)
 
 
+@pytest.mark.slow
 async def test_a_service_is_booked_by_the_hour_and_only_within_its_time_window(
     lane: Street,
 ) -> None:
@@ -75,6 +76,7 @@ async def test_a_service_is_booked_by_the_hour_and_only_within_its_time_window(
     await fulfilled(ann, ben, trade)
 
 
+@pytest.mark.slow
 async def test_seats_go_to_several_buyers_until_the_car_is_full(lane: Street) -> None:
     ann, ben, cyd = await lane.start_connected("ann", "ben", "cyd")
     lot = await ann.list(
@@ -137,6 +139,7 @@ async def test_a_lent_tool_is_returned_by_a_second_handover_and_is_available_aga
         )
 
 
+@pytest.mark.slow
 async def test_a_loan_fee_can_be_confirmed_after_the_return(lane: Street) -> None:
     ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list(name="Drill", category="tools/drill", unit="H87", amount=1, lent_s=3600)
@@ -162,6 +165,7 @@ async def test_a_loan_fee_can_be_confirmed_after_the_return(lane: Street) -> Non
     assert shown_trade(ann.participant, desk.trade(trade))["fulfilled"]
 
 
+@pytest.mark.slow
 async def test_a_sale_has_no_return_code(lane: Street) -> None:
     ann, ben = await lane.start_connected("ann", "ben")
     lot = await ann.list()

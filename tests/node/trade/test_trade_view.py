@@ -93,6 +93,7 @@ async def test_the_agreed_price_does_not_depend_on_the_order_or_timestamps_of_pr
         assert [debt.minor for debt in view.agreement.debts] == [price]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("minor", [0, 3000, 5000])
 async def test_the_payment_receipt_records_a_price_that_was_renegotiated_before_the_handover(
     pair, minor
@@ -111,6 +112,7 @@ async def test_the_payment_receipt_records_a_price_that_was_renegotiated_before_
         await ben.step(trade, "price", amount_minor=100)
 
 
+@pytest.mark.slow
 async def test_a_refund_by_the_buyer_or_with_an_invalid_amount_is_refused(pair):
     anna, ben, _ = pair
     trade = await pair.hand_over(await pair.agreed(await pair.listed(4000)))
@@ -128,6 +130,7 @@ def test_negative_amounts_of_money_are_formatted_correctly():
     assert money_with_sign(-1050, "EUR") == "-€10.50"
 
 
+@pytest.mark.slow
 async def test_a_later_price_reduction_message_cannot_undo_a_larger_agreed_discount(pair):
     anna, ben, _ = pair
     trade = await pair.hand_over(await pair.agreed(await pair.listed(4000)))
@@ -138,6 +141,7 @@ async def test_a_later_price_reduction_message_cannot_undo_a_larger_agreed_disco
     assert ben.debts(trade) == []
 
 
+@pytest.mark.slow
 async def test_the_seller_is_prompted_to_refund_a_payment_sent_concurrently_with_a_price_cut(pair):
     anna, ben, _ = pair
     trade = await pair.agreed(await pair.listed(4000))

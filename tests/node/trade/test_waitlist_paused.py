@@ -1,5 +1,6 @@
 """The waiting list does not sell a paused offer."""
 
+import pytest
 import trio
 from tests.node.networks import MemoryNetworkFactory, eventually
 from tests.node.street import street
@@ -7,6 +8,7 @@ from tests.node.street import street
 from passby.protocol.trade import TradeState
 
 
+@pytest.mark.slow
 async def test_the_next_buyer_waits_until_the_offer_is_resumed(autojump_clock, monkeypatch):
     async with street(MemoryNetworkFactory()) as lane:
         ann, *buyers = await lane.start_connected("ann", "ben", "cem")

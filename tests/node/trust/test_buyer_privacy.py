@@ -59,6 +59,7 @@ async def test_bystanders_see_a_private_buyers_review_but_do_not_count_it_in_the
     assert set(cem.participant.reputations.trust) == {ann.author}
 
 
+@pytest.mark.slow
 async def test_the_people_api_does_not_treat_a_private_trades_key_as_a_person(lane: Street) -> None:
     ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     trade = await settled_trade(ann, ben)

@@ -112,6 +112,7 @@ async def test_an_invite_expires(here: Street) -> None:
     assert vouched(ann) == vouched(ben) == []
 
 
+@pytest.mark.slow
 async def test_a_spent_invite_stays_spent_after_a_restart(tmp_path: Path) -> None:
     async with street(MemoryNetworkFactory(), tmp_path) as here:
         ann, ben, cyd = [await here.open(name) for name in ("ann", "ben", "cyd")]

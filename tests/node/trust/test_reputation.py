@@ -90,6 +90,7 @@ def computed(monkeypatch):
     return calls
 
 
+@pytest.mark.slow
 async def test_trust_is_recomputed_in_the_background_after_a_trade_with_a_new_partner(
     lane, computed
 ):
@@ -120,6 +121,7 @@ async def test_a_change_of_storage_quota_does_not_recompute_trust(lane, computed
     assert len(computed) == 1
 
 
+@pytest.mark.slow
 async def test_a_partners_new_device_is_trusted_without_another_trade(lane):
     ann, ben = await lane.start_connected("ann", "ben")
     await settled_trade(ann, ben)

@@ -23,6 +23,7 @@ async def _rate_regardless_of_state(rater: Household, trade: bytes, stars: int) 
     await append_step(node.chains, folded, lambda _at_ms: [draft])
 
 
+@pytest.mark.slow
 async def test_a_review_is_listed_after_the_handover_and_counts_once_the_trade_is_settled(
     lane: Street,
 ) -> None:
@@ -53,6 +54,7 @@ async def test_a_review_is_listed_after_the_handover_and_counts_once_the_trade_i
     assert statuses() == ["counted"]
 
 
+@pytest.mark.slow
 async def test_replying_to_a_review_requires_leaving_a_review_first_and_changes_no_rating(
     lane: Street,
 ) -> None:

@@ -144,6 +144,7 @@ async def test_a_buyer_listed_in_their_own_witness_policy_counts_as_a_cosigner(
     assert quorum_status(ben, trade).cosigned == ("ben",)
 
 
+@pytest.mark.slow
 async def test_a_peer_supplies_the_checkpoint_of_an_offline_seller(lane: Street) -> None:
     ann, ben, carl, dora = await lane.start_connected("ann", "ben", "carl", "dora")
     carl.policy = policy(1, dora)
@@ -174,6 +175,7 @@ async def test_raising_the_quorum_from_one_witness_to_three_gets_all_three_cosig
     assert len(quorum_status(ben, trade).cosigned) == 3
 
 
+@pytest.mark.slow
 async def test_an_unreadable_witness_policy_blocks_trade_confirmation(lane: Street) -> None:
     ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
 
@@ -238,6 +240,7 @@ async def test_a_buyer_can_check_the_witness_quorum_of_a_confirmed_trade_with_th
     assert (await WitnessesApi(ben.participant).check(trade)).state is TradeState.CONFIRMED
 
 
+@pytest.mark.slow
 async def test_the_witness_check_for_advance_payment_needs_a_policy_and_a_confirmed_trade(
     lane: Street,
 ) -> None:
@@ -254,6 +257,7 @@ async def test_the_witness_check_for_advance_payment_needs_a_policy_and_a_confir
 # --- witness status ------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_a_node_shows_what_it_cosigned_and_the_witnesses_it_knows(lane: Street) -> None:
     ann, ben, carl = await lane.start_connected("ann", "ben", "carl")
     ben.policy = policy(1, carl)

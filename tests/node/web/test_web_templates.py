@@ -144,6 +144,7 @@ def test_every_name_that_a_template_imports_from_another_template_exists() -> No
     assert missing == set()
 
 
+@pytest.mark.slow
 def test_imported_templates_read_no_page_variables() -> None:
     imported = {
         one.template.value.removesuffix(".html")

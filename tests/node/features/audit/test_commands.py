@@ -256,6 +256,7 @@ def test_no_progress_bar_is_drawn_without_a_terminal(town: Town, capsys: Capture
     assert capsys.readouterr().err == ""
 
 
+@pytest.mark.slow
 def test_the_html_report_is_written_in_addition_to_the_text_output(
     town: Town, tmp_path: Path, capsys: Capture
 ) -> None:
@@ -309,6 +310,7 @@ def test_auditing_a_proof_bundle_can_write_an_html_report(town: Town, tmp_path: 
 # --- bundles ---------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_auditing_a_bundle_gives_the_usual_exit_codes_without_a_data_directory(
     town: Town, tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -341,6 +343,7 @@ def test_auditing_a_bundle_gives_the_usual_exit_codes_without_a_data_directory(
     assert not nowhere.exists()
 
 
+@pytest.mark.slow
 def test_a_flipped_bit_anywhere_in_a_bundle_is_refused_by_the_command(
     town: Town, tmp_path: Path
 ) -> None:

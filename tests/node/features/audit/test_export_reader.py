@@ -156,6 +156,7 @@ def test_audit_finds_a_forged_signature_on_the_second_branch_of_a_forked_chain(
     assert (report["exit"], report["findings"][0]["seqs"]) == (2, [6])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("is_resolved", "code"), [(False, 1), (True, 0)])
 def test_an_export_has_the_same_verdict_on_a_fork_as_its_database(
     tmp_path: Path, capsys: Capture, is_resolved: bool, code: int

@@ -14,6 +14,7 @@ from passby.node.cli import run
 BREAK_SIGNATURE = "UPDATE entries SET raw = CAST(zeroblob(8) || substr(raw, 9) AS BLOB)"
 
 
+@pytest.mark.slow
 def test_the_commands_in_the_audit_guide_work_with_only_a_copy_of_the_database_file(
     tmp_path: Path, capsys: Capture
 ) -> None:

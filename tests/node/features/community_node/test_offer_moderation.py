@@ -58,6 +58,7 @@ async def test_a_takedown_hides_the_listing_from_the_host_and_its_guests_only(
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 async def test_each_reporters_latest_report_counts_and_trusted_reporters_come_first(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:

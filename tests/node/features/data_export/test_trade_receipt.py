@@ -48,6 +48,7 @@ def page_of(told: dict[str, Any]) -> str:
     return receipt(told, NOW_MS)
 
 
+@pytest.mark.slow
 async def test_a_receipt_contains_amounts_price_parties_and_every_signed_entry(
     lane: Street,
 ) -> None:
@@ -73,6 +74,7 @@ async def test_a_receipt_contains_amounts_price_parties_and_every_signed_entry(
     assert evidence_lines(told)[-1] == "These entries don't prove any rule violation."
 
 
+@pytest.mark.slow
 async def test_user_text_is_escaped_in_a_receipt_and_in_a_terminal(lane: Street) -> None:
     ann, ben = await lane.start_connected("ann", "ben")
     trade = await handed_over_trade(ann, ben, name="Oil <b>x</b>")

@@ -227,6 +227,7 @@ def test_a_lost_anonymous_device_is_revoked_with_only_the_recovery_phrase(
         phone.run_json("down")
 
 
+@pytest.mark.slow
 def test_a_strangers_anonymous_device_cannot_be_revoked_with_the_users_recovery_phrase(
     phone: Device, tmp_path: Path, capsys: Capture
 ) -> None:

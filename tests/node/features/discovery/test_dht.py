@@ -224,6 +224,7 @@ async def test_a_flood_from_one_subnet_evicts_only_its_own_records(
     assert len(dht._contacts) == len(dht._records) == 8
 
 
+@pytest.mark.slow
 async def test_requests_are_rate_limited_and_malformed_ones_are_penalised() -> None:
     liar, node = make("liar"), make("node", AWAY)
     async with chain(liar, node):
@@ -239,6 +240,7 @@ async def test_requests_are_rate_limited_and_malformed_ones_are_penalised() -> N
         assert node.network.peers()[liar.peer_id].score < 0
 
 
+@pytest.mark.slow
 async def test_a_lookup_stays_within_its_query_limit_when_given_many_false_nodes() -> None:
     node, liar = make("node"), make("liar")
     asked = 0

@@ -55,6 +55,7 @@ async def edit(seller, lot, **changes):
     await seller.node.own_offers.change(seller.node.own_offers.newest(lot), changes)
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_price_cuts_while_offline_cause_one_notification_that_a_restore_does_not_repeat(
     world, ann, ben
@@ -129,6 +130,7 @@ async def test_favourites_sync_between_the_users_devices_but_not_to_the_seller(w
         assert await check(ben) == {}
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_favourite_in_a_nonstandard_currency_reaches_the_other_device(world, ann, ben):
     phone = await linked_device(world, ben)

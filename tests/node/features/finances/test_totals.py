@@ -99,6 +99,7 @@ async def owed(household: Household) -> list[tuple[bool, int, bool, str]]:
     ]
 
 
+@pytest.mark.slow
 async def test_a_payment_is_outstanding_until_the_seller_confirms_it_and_then_enters_the_totals(
     lane: Street,
 ) -> None:
@@ -240,6 +241,7 @@ def _is_paid(household: Household, trade: bytes) -> bool:
     return found is not None and found.legs[0].money_receipt is not None
 
 
+@pytest.mark.slow
 async def test_a_private_purchase_counts_in_the_totals_of_only_its_buyer_and_seller(
     lane: Street,
 ) -> None:

@@ -61,6 +61,7 @@ def _boxes(count: int) -> list[tuple[str, dict[str, Any]]]:
     return [(str(row), EGGS | {"text": f"Box {row}"}) for row in range(count)]
 
 
+@pytest.mark.slow
 async def test_an_import_batch_of_the_maximum_size_is_published_in_one_commit() -> None:
     node = await _node()
     sizes: list[int] = []

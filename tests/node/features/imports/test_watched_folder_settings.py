@@ -12,6 +12,7 @@ from passby.node.features.imports.watched_folder import STOCK_LOOK_S, WatchedFol
 from passby.node.home.data_directory import Home
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_polling_starts_and_stops_with_the_setting(driver, seller, tmp_path):
     poll = patch.object(WatchedFolders, "poll", autospec=True, side_effect=WatchedFolders.poll)

@@ -88,6 +88,7 @@ async def test_an_item_passes_between_owners_with_its_history(lane: Street) -> N
     assert [one.thing.author for one in checked.owners] == [cem.author, ben.author, ann.author]
 
 
+@pytest.mark.slow
 async def test_a_sold_part_of_an_item_becomes_a_separate_item(lane: Street) -> None:
     ann, ben = await lane.start_connected("ann", "ben")
     (bottle,) = await ann.things.add([ThingDraft(product=FLUID, amount=946)])
@@ -98,6 +99,7 @@ async def test_a_sold_part_of_an_item_becomes_a_separate_item(lane: Street) -> N
     assert half.life.amount == 473
 
 
+@pytest.mark.slow
 async def test_the_owners_other_device_can_continue_a_received_items_history(
     lane: Street,
 ) -> None:

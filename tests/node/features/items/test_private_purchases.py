@@ -104,6 +104,7 @@ async def test_a_third_party_can_verify_an_items_ownership_across_two_private_sa
     assert await findings(dot, earlier, later) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("forgery", ["none", "own link", "copied"])
 async def test_the_audit_detects_a_forged_or_copied_proof_of_a_private_purchase(lane, forgery):
     ann, ben, eve = await lane.start_connected("ann", "ben", "eve")
@@ -120,6 +121,7 @@ async def test_the_audit_detects_a_forged_or_copied_proof_of_a_private_purchase(
     assert await findings(ann, *entries, record.entry.id) == [(Severity.PROVEN, eve.author)]
 
 
+@pytest.mark.slow
 async def test_the_buyers_other_device_can_publish_the_item_history_without_the_trade_key(lane):
     ann, ben = await lane.start_connected("ann", "ben")
     trade, item = await sell_new(ann, ben)
@@ -136,6 +138,7 @@ async def test_the_buyers_other_device_can_publish_the_item_history_without_the_
     assert await findings(ann, entry) == []
 
 
+@pytest.mark.slow
 async def test_item_protocol_version_1_does_not_serve_histories_that_need_a_proof_of_purchase(lane):
     ann, ben, cem = await lane.start_connected("ann", "ben", "cem")
     _, item = await sell_new(ann, ben)
@@ -169,6 +172,7 @@ async def test_an_item_that_contains_a_privately_bought_item_is_flagged_as_revea
     ]
 
 
+@pytest.mark.slow
 async def test_the_history_of_a_merged_item_is_served_without_the_proof_of_its_private_purchase(
     lane,
 ):
@@ -182,6 +186,7 @@ async def test_the_history_of_a_merged_item_is_served_without_the_proof_of_its_p
     assert check(read_history(data)).life.amount == 951
 
 
+@pytest.mark.slow
 async def test_reusing_an_old_item_reference_does_not_reveal_that_the_item_was_bought_back(lane):
     ann, ben = await lane.start_connected("ann", "ben")
     _, item = await sell_new(ann, ben)
@@ -211,6 +216,7 @@ async def test_a_recall_reaches_a_private_buyer_who_answers_under_a_pseudonym(la
     assert answer.name not in (ben.author, trade.propose.author, item.id)
 
 
+@pytest.mark.slow
 async def test_a_returned_item_is_listed_again_without_naming_its_buyer(lane):
     ann, ben = await lane.start_connected("ann", "ben")
     trade, item = await sell_new(ann, ben)

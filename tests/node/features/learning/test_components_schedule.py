@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import msgspec
+import pytest
 import trio
 
 from passby.node.clock import virtual_clock
@@ -13,6 +14,7 @@ from passby.node.home.data_directory import Home
 from passby.protocol.errors import LocalError
 
 
+@pytest.mark.slow
 async def test_training_follows_the_age_of_the_models(
     tmp_path: Path, nursery: trio.Nursery, autojump_clock: object
 ) -> None:

@@ -35,6 +35,7 @@ def noise(seed: int) -> Counts:
     return dice.poisson(dice.gamma(1, 1, KINDS), (DAYS, KINDS)).astype(float)
 
 
+@pytest.mark.slow
 def test_the_model_beats_every_baseline_on_demand_with_a_pattern() -> None:
     verdict = judged("model", expected_demand, GUESSES, daily_counts())
     assert verdict.used == "model"

@@ -67,6 +67,7 @@ def demand_seen_by(household: Household) -> int:
     return sum(learned_by(household).cells.values())
 
 
+@pytest.mark.slow
 async def test_a_third_party_does_not_count_one_buyers_repeated_private_requests_as_demand(
     lane: Street,
 ) -> None:

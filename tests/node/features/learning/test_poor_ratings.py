@@ -25,6 +25,7 @@ async def test_only_the_latest_rating_decides_whether_a_seller_counts_as_poorly_
     assert not buyer.chains.reader.latest_proposals_by(ben.author, 1)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("public_trades")
 async def test_a_one_star_rating_of_a_public_purchase_marks_the_seller_as_poorly_rated(
     lane: Street,

@@ -41,6 +41,7 @@ def test_one_neighbour_cannot_move_the_typical_price_or_the_demand() -> None:
     assert after.demand[0].week < before.demand[0].week + 3
 
 
+@pytest.mark.slow
 def test_the_users_own_listings_do_not_count_as_local_demand() -> None:
     market = active_market()
     for day in range(30):

@@ -15,6 +15,8 @@ from passby.node.sync._trade_chains import TradeChains
 from passby.protocol.mailbox_requests import MailPut, MailStatus
 from passby.protocol.trade import TradeState
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def lane(monkeypatch):

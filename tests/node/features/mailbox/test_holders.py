@@ -58,6 +58,7 @@ async def test_a_question_and_its_reply_each_arrive_once_between_users_never_onl
     assert stored_mail(world.hub) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", [Setup.INTERMITTENT])
 @simulated_test
 async def test_a_peer_that_stores_a_message_for_an_offline_user_delivers_it_after_a_restart(
@@ -93,6 +94,7 @@ async def test_a_message_is_stored_by_a_limited_number_of_peers_including_the_al
     assert 1 <= sum(len(stored_mail(neighbour)) for neighbour in neighbours) < COPIES
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_stored_message_reaches_its_recipient_through_an_intermediate_peer(world, ann, ben):
     lot = await publish_offer(ann)
@@ -229,6 +231,7 @@ async def test_many_trade_requests_to_an_offline_seller_leave_mail_quota_for_a_c
             assert set(map(delivery, node.trading.trade_service.trades())) == {"sent"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", [Setup.COMMUNITY])
 @simulated_test
 async def test_a_community_node_that_refuses_to_store_a_message_is_redialled_with_backoff(
@@ -247,6 +250,7 @@ async def test_a_community_node_that_refuses_to_store_a_message_is_redialled_wit
     assert 1 <= len(dials) <= 10
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_trade_request_sent_over_a_dead_connection_is_still_shown_as_waiting(
     world, ann, ben, monkeypatch
@@ -276,6 +280,7 @@ async def test_an_entry_that_sync_has_not_sent_yet_is_not_reported_as_replicated
         assert not await is_replicated(node.chains.head_seq(ben.key.public))
 
 
+@pytest.mark.slow
 @simulated_test
 async def test_a_stalled_neighbour_does_not_delay_a_connected_recipient(world, ann, ben):
     async def stall(_stream):

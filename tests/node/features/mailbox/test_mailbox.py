@@ -103,6 +103,7 @@ async def test_a_stored_message_is_delivered_while_its_sender_is_offline(
         await eventually(lambda: not hal.participant.mailbox_server.room.all())
 
 
+@pytest.mark.slow
 async def test_a_sender_learns_from_the_mailbox_that_its_message_was_delivered(
     lane: Street,
 ) -> None:
@@ -121,6 +122,7 @@ async def test_a_sender_learns_from_the_mailbox_that_its_message_was_delivered(
     assert ann.network.peer_id not in ben.network.peers()
 
 
+@pytest.mark.slow
 async def test_a_sender_without_peers_dials_the_mailbox_and_then_disconnects(lane: Street) -> None:
     ann, ben, hal, trade = await trade_with_mailbox(lane)
     await ann.stop()
@@ -158,6 +160,7 @@ async def test_stored_mail_survives_a_restart_of_the_holder(lane: Street, tmp_pa
         assert path.stat().st_mode & 0o077 == 0
 
 
+@pytest.mark.slow
 async def test_mail_is_resent_to_a_mailbox_that_lost_it(lane: Street) -> None:
     ann, ben, hal, trade = await trade_with_mailbox(lane)
     await ann.stop()
@@ -173,6 +176,7 @@ async def test_mail_is_resent_to_a_mailbox_that_lost_it(lane: Street) -> None:
     await eventually(lambda: received_texts(ann, trade) == ["Psst"])
 
 
+@pytest.mark.slow
 async def test_the_mailbox_forwards_at_once_between_online_but_unconnected_nodes(
     lane: Street,
 ) -> None:
@@ -183,6 +187,7 @@ async def test_the_mailbox_forwards_at_once_between_online_but_unconnected_nodes
     await eventually(lambda: received_texts(ann, trade) == ["Now?"])
 
 
+@pytest.mark.slow
 async def test_a_message_about_an_unknown_trade_waits_until_the_trade_is_synced(
     lane: Street,
 ) -> None:
@@ -203,6 +208,7 @@ async def test_a_message_about_an_unknown_trade_waits_until_the_trade_is_synced(
     await eventually(lambda: not hal.participant.mailbox_server.room.all())
 
 
+@pytest.mark.slow
 async def test_stored_mail_is_also_delivered_directly_once_the_recipient_connects(
     lane: Street,
 ) -> None:
@@ -219,6 +225,7 @@ async def test_stored_mail_is_also_delivered_directly_once_the_recipient_connect
     assert received_texts(ann, trade) == ["Two"]  # the first message was only in memory
 
 
+@pytest.mark.slow
 async def test_a_message_written_after_a_restart_is_delivered_directly_if_the_mailbox_goes_offline(
     lane: Street,
 ) -> None:
@@ -234,6 +241,7 @@ async def test_a_message_written_after_a_restart_is_delivered_directly_if_the_ma
     assert received_texts(ann, trade) == ["Psst"]
 
 
+@pytest.mark.slow
 async def test_stored_mail_is_retried_for_a_recipient_who_lacks_its_trade(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -253,6 +261,7 @@ async def test_stored_mail_is_retried_for_a_recipient_who_lacks_its_trade(
     assert received_texts(ann, trade) == ["Is it still sealed?"]
 
 
+@pytest.mark.slow
 async def test_a_withdrawn_message_is_never_delivered(lane: Street) -> None:
     ann, ben, hal, trade = await trade_with_mailbox(lane)
     room, messenger = hal.participant.mailbox_server.room, ben.participant.messenger
@@ -271,6 +280,7 @@ async def test_a_withdrawn_message_is_never_delivered(lane: Street) -> None:
     assert received_texts(ann, trade) == []
 
 
+@pytest.mark.slow
 async def test_a_delivered_message_cannot_be_withdrawn(lane: Street) -> None:
     ann, ben, hal, trade = await trade_with_mailbox(lane)
     await ann.stop()
@@ -331,6 +341,7 @@ async def test_choosing_changing_and_leaving_a_mailbox_is_recorded_in_the_chain(
     assert ann.participant.chains.head_seq(ann.author) == head
 
 
+@pytest.mark.slow
 async def test_a_node_switches_to_another_mailbox_when_its_mailbox_stops_serving_it(
     lane: Street,
 ) -> None:
@@ -365,6 +376,7 @@ async def test_a_full_mailbox_refuses_new_users_and_keeps_existing_ones(
     assert box.holds_for(bytes(32))
 
 
+@pytest.mark.slow
 async def test_a_new_mailbox_is_used_as_soon_as_it_is_chosen(lane: Street) -> None:
     ann, ben, hal, trade = await trade_with_mailbox(lane)
     ida = await lane.open("ida")

@@ -76,6 +76,7 @@ class NoticeRecorder:
         return [concern.notice.said.text for concern in self.heard]
 
 
+@pytest.mark.slow
 async def test_a_recall_reaches_an_owner_several_hops_from_the_maker(
     lane: Street, autojump_clock: MockClock
 ) -> None:
@@ -188,6 +189,7 @@ async def test_the_makers_files_identify_no_owner(
         assert owner not in held
 
 
+@pytest.mark.slow
 async def test_without_privacy_noise_a_maker_counts_exactly_the_households_that_own_a_product(
     lane: Street, autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -307,6 +309,7 @@ async def test_the_record_of_which_notices_a_peer_already_has_is_bounded(lane: S
         assert len(spreading._has[peer]) <= 2 * NOTICES_ASKED_MAX
 
 
+@pytest.mark.slow
 async def test_matching_a_flood_of_maker_notices_takes_a_bounded_share_of_the_nodes_time(
     lane: Street, autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -17,6 +17,7 @@ from passby.protocol.errors import RecalledError
 from passby.protocol.item_event_payloads import Product
 
 
+@pytest.mark.slow
 async def test_a_private_buyer_subscribes_to_refills_and_orders_privately(autojump_clock):
     async with street(MemoryNetworkFactory()) as lane:
         volt, home = await lane.start_connected("volt", "jo")

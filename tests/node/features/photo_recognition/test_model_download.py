@@ -135,6 +135,7 @@ def test_a_download_gives_up_after_repeated_failures_and_the_next_attempt_resume
     assert hub.sent == SOURCE.fetched
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("hub")
 def test_a_timeout_of_zero_means_the_default(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HF_HUB_DOWNLOAD_TIMEOUT", "0")
@@ -142,6 +143,7 @@ def test_a_timeout_of_zero_means_the_default(file: Path, monkeypatch: pytest.Mon
     assert is_complete(file)
 
 
+@pytest.mark.slow
 def test_a_mirror_without_range_support_works(hub: Hub, file: Path) -> None:
     hub.knows_ranges = False
     fetch(file, SOURCE)
@@ -211,6 +213,7 @@ def test_each_failure_is_reported_with_its_cause(
     assert failure(file) is Failed.OFFLINE
 
 
+@pytest.mark.slow
 def test_the_http_proxy_is_used(hub: Hub, file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with Hub(("127.0.0.1", 0), HubHandler) as deaf:
         monkeypatch.setenv("HF_ENDPOINT", f"http://127.0.0.1:{deaf.server_port}")
@@ -219,6 +222,7 @@ def test_the_http_proxy_is_used(hub: Hub, file: Path, monkeypatch: pytest.Monkey
     assert is_complete(file)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("variable", ["SSL_CERT_FILE", "REQUESTS_CA_BUNDLE"])
 def test_a_custom_certificate_is_trusted_once_configured(
     hub: Hub, file: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variable: str

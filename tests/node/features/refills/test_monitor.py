@@ -217,6 +217,7 @@ async def test_fetching_an_unreachable_makers_offer_says_that_the_maker_is_outsi
     await owner.subscriptions.fetch_maker(subscription)
 
 
+@pytest.mark.slow
 async def test_a_time_based_refill_notifies_once_and_lists_a_neighbours_offer_before_the_makers(
     lane: Street,
     autojump_clock: MockClock,
@@ -309,6 +310,7 @@ async def test_a_mileage_subscription_requires_choosing_among_several_vehicles_a
     )
 
 
+@pytest.mark.slow
 async def test_a_refill_is_notified_again_when_due_after_a_mistyped_mileage_triggered_it_early(
     lane: Street, autojump_clock: MockClock
 ) -> None:

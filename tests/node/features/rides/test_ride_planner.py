@@ -357,6 +357,7 @@ async def test_a_new_day_brings_the_next_trip_of_a_saved_route_into_view(
     assert len(running.upcoming()) == 2
 
 
+@pytest.mark.slow
 async def test_the_areas_of_an_ended_live_trip_are_left_after_they_have_lingered(
     running: Rides, autojump_clock: object
 ) -> None:

@@ -155,6 +155,7 @@ async def test_a_notification_suggests_the_first_trip_with_enough_notice_and_a_s
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["ride", "commute"])
 @simulated_test
 async def test_one_off_rides_and_learnt_commutes_are_matched_too(driver, seller, kind):

@@ -263,6 +263,7 @@ async def test_a_request_cannot_be_accepted_hours_after_the_driver_has_passed(dr
         await seller.post(f"/v1/trades/{trade}/accept")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_older", [False, True])
 @simulated_test
 async def test_the_purchase_preview_says_whether_the_purchase_will_be_public_or_private(

@@ -166,6 +166,7 @@ async def test_a_saved_search_never_buys_on_a_category_match_alone(
     assert [leg.lot for trade in wisher.taken for leg in trade.legs] == [ladder]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value", [price(200), {"name": "Coffee", "category": "food/coffee"}])
 async def test_a_saved_search_does_not_buy_a_listing_that_no_longer_matches_after_an_edit(
     lane: Street, tmp_path: Path, value: dict[str, Any]
@@ -191,6 +192,7 @@ async def test_a_saved_search_does_not_buy_a_listing_that_no_longer_matches_afte
     assert [wisher.total(trade) for trade in wisher.taken] == [120]
 
 
+@pytest.mark.slow
 async def test_a_bystander_learns_neither_buyer_nor_price_of_an_automatic_purchase(
     autojump_clock: object, lane: Street, tmp_path: Path
 ) -> None:
@@ -474,6 +476,7 @@ async def test_an_auction_refuses_a_strangers_bid_however_high_it_is(
     assert queued_bids(ann, lot).keys() == {ben.house.author}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("closes_first", [True, False])
 async def test_a_bidder_cannot_win_an_auction_cheaply_by_lowering_the_winning_bid(
     lane: Street, tmp_path: Path, closes_first: bool

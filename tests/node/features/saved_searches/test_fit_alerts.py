@@ -66,6 +66,7 @@ async def test_a_compatible_part_is_notified_once_despite_a_saved_search_an_edit
     assert await notifications(mira) == expected
 
 
+@pytest.mark.slow
 async def test_own_offers_requests_and_parts_for_models_not_owned_cause_no_notification(
     autojump_clock: object, pair: Pair
 ) -> None:
@@ -95,6 +96,7 @@ async def test_compatible_offers_are_notified_after_a_restart_or_once_the_applia
     ] == "Jonas is offering “bags”, which fits your Miele S5."
 
 
+@pytest.mark.slow
 async def test_a_listing_notified_by_a_saved_search_gets_no_compatibility_notification_later(
     autojump_clock: object, pair: Pair
 ) -> None:
@@ -106,6 +108,7 @@ async def test_a_listing_notified_by_a_saved_search_gets_no_compatibility_notifi
     assert [kind for kind, _ in await notifications(mira)] == ["wish"]
 
 
+@pytest.mark.slow
 async def test_notifications_can_be_switched_off_and_are_limited_per_seller(
     autojump_clock: object, pair: Pair
 ) -> None:
@@ -119,6 +122,7 @@ async def test_notifications_can_be_switched_off_and_are_limited_per_seller(
     assert len(await notifications(mira)) == FITS_PER_SELLER_MAX
 
 
+@pytest.mark.slow
 async def test_renaming_an_offer_updates_its_compatible_models_only_if_they_came_from_the_title(
     autojump_clock: object, pair: Pair
 ) -> None:
@@ -129,6 +133,7 @@ async def test_renaming_an_offer_updates_its_compatible_models_only_if_they_came
         assert (await jonas.ask("GET", f"/v1/lots/{lot}", {}))["fits"] == expected
 
 
+@pytest.mark.slow
 async def test_a_listing_causes_a_recommendation_or_a_compatibility_notification_but_not_both(
     autojump_clock: object, pair: Pair
 ) -> None:

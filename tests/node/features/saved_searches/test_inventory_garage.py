@@ -117,6 +117,7 @@ async def test_removing_a_vehicle_from_the_garage_keeps_it_in_the_inventory(
     await ann.stop()
 
 
+@pytest.mark.slow
 async def test_a_backup_of_an_older_release_restores_the_garage(
     autojump_clock: object, tmp_path: Path, nursery: trio.Nursery
 ) -> None:

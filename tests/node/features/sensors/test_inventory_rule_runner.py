@@ -377,6 +377,7 @@ async def test_the_explanation_of_a_restock_suggestion_reflects_the_latest_senso
     assert not ann.participant.market.requests.by(ann.author)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("alone", [True, False])
 async def test_an_inventory_rule_lists_a_privately_bought_item_without_publishing_its_history(
     lane: Street, alone

@@ -111,6 +111,7 @@ def test_malicious_messages_cause_no_error_and_no_non_finite_value(topic: str) -
             assert not isinstance(one, SensorReading) or math.isfinite(one.value)
 
 
+@pytest.mark.slow
 @given(
     st.sampled_from([*HOSTILE, "homie/d/n/p/$unit", "a/b/STATUS8", "x"]),
     st.recursive(

@@ -171,6 +171,7 @@ async def test_a_clock_that_was_ahead_does_not_block_later_readings(
         assert (one.now("s").value, one.now("s").is_stale) == (10, False)
 
 
+@pytest.mark.slow
 async def test_a_sensor_stuck_at_one_value_is_still_flagged_after_a_restart(
     tmp_path: Path, clock: Clock
 ) -> None:

@@ -67,6 +67,7 @@ async def lane(sent: bytearray) -> AsyncIterator[Street]:
         yield here
 
 
+@pytest.mark.slow
 async def test_no_gps_position_or_sensor_reading_is_sent_to_peers(
     lane: Street, sent: bytearray
 ) -> None:

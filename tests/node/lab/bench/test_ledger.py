@@ -11,6 +11,7 @@ from passby.node.lab.bench import parallel_ingest
 from passby.node.lab.bench.ledger import AUTHORS, workload
 
 
+@pytest.mark.slow
 def test_every_entry_of_the_workload_is_appended() -> None:
     for run in (1, 64):
         records = workload(640, run)

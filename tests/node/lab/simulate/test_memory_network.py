@@ -80,6 +80,7 @@ def story_of(seed: int) -> list[tuple[object, ...]]:
     return trace
 
 
+@pytest.mark.slow
 @settings(max_examples=5)
 @given(st.integers(0, 2**32))
 def test_the_same_seed_gives_the_same_run(seed: int) -> None:

@@ -98,6 +98,7 @@ def test_entries_over_the_gossip_rate_limit_arrive_without_waiting_for_periodic_
     assert max(followed, strangers) < 1000 * HEADS_EVERY_S / 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cells", [1, 2, 7, 19, 40])
 def test_all_subscribers_of_a_cell_form_a_connected_graph(cells: int) -> None:
     for seed in range(10):

@@ -6,6 +6,7 @@ import json
 from itertools import count
 from types import SimpleNamespace
 
+import pytest
 import trio
 from base58 import b58decode
 from multiaddr import Multiaddr
@@ -126,6 +127,7 @@ async def test_a_provider_is_dialled_while_its_lookup_still_waits_for_dead_serve
         assert list(ann.neighbours) == [ben.peer_id]
 
 
+@pytest.mark.slow
 async def test_an_announcement_reaches_the_nearest_servers_without_waiting_for_slow_ones(
     autojump_clock,
 ):
@@ -157,6 +159,7 @@ async def test_remembered_servers_are_found_after_they_have_lost_their_routing_t
         assert all(server.providers[key_of(ann.topic)] for server in dht.servers[1:])
 
 
+@pytest.mark.slow
 async def test_servers_back_from_an_outage_get_announcements_even_if_no_routing_table_lists_them(
     autojump_clock,
 ):

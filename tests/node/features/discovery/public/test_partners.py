@@ -51,6 +51,7 @@ async def test_searches_for_many_absent_partners_are_rate_limited(autojump_clock
         assert SEARCHES_BURST <= announcements <= SEARCHES_BURST + 900 * SEARCHES_PER_S
 
 
+@pytest.mark.slow
 async def test_a_seller_looks_up_the_buyer_in_the_dht_only_between_accepting_and_connecting() -> (
     None
 ):

@@ -115,6 +115,7 @@ async def test_a_node_with_a_coarsened_location_announces_only_the_centre_of_its
         assert ann.keys(Message.GET_PROVIDERS)[0] == key_of(ann.topic)
 
 
+@pytest.mark.slow
 async def test_dht_searches_back_off_while_a_node_is_alone_and_become_rare_once_it_has_a_peer(
     autojump_clock,
 ):
@@ -161,6 +162,7 @@ async def test_manually_requested_searches_start_at_once_but_are_rate_limited(au
         assert EXTRA_ROUNDS_BURST <= rounds(ann) - before <= EXTRA_ROUNDS_BURST + 4 + 1
 
 
+@pytest.mark.slow
 async def test_peers_whose_ip_addresses_both_change_announce_again_and_reconnect(autojump_clock):
     ann, ben = pair(SimulatedDht(4))
     async with ann.running(), ben.running():

@@ -13,6 +13,8 @@ from passby.node.features.guest_hosting._tunnel.wire import Status
 from passby.protocol.errors import RefusedError
 from passby.protocol.keys import Certificate, SigningKey
 
+pytestmark = pytest.mark.slow
+
 FRONT = Choice("front", "Ada", "market.example.org")
 TUNNEL = "https://abc.market.example.org"
 

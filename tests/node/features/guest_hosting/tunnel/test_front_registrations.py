@@ -9,6 +9,7 @@ from passby.node.features.guest_hosting._tunnel.front import Decision, Front, Po
 from passby.protocol.keys import SigningKey
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", ["vouches", "blocked"])
 @simulated_test
 async def test_a_registration_ends_when_the_operator_vouches_for_or_blocks_the_member(town, change):

@@ -272,6 +272,7 @@ def test_random_json_in_a_field_gives_a_listing_or_a_bad_row(
             assert row.amount >= 1
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(200))
 @given(st.text(max_size=60) | json_values.map(json.dumps))
 def test_random_text_gives_only_bad_rows(text: str) -> None:

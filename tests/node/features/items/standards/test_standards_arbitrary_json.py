@@ -6,6 +6,7 @@ import contextlib
 import copy
 from typing import Any, Final
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from tests.node.features.items.standards.test_epcis_event_hash import WORKSHOP
@@ -103,6 +104,7 @@ def test_a_signed_document_verifies_only_if_its_content_is_unchanged(document: A
         assert canonical_json(document) == canonical_json(_SIGNED)
 
 
+@pytest.mark.slow
 @given(changed(_LINKS))
 def test_an_arbitrary_linkset_is_read_or_refused(document: Any) -> None:
     with contextlib.suppress(UsageError):

@@ -36,6 +36,7 @@ def test_each_grocy_entity_is_downloaded_separately() -> None:
     assert answers["stock"] == [{"id": 1, "name": "stock"}]
 
 
+@pytest.mark.slow
 def test_redirects_are_not_followed() -> None:
     def leading_on(_: str, __: Mapping[str, str]) -> Answer:
         return 302, "", {"Location": f"{other}/api/system/config"}
