@@ -47,6 +47,7 @@ async def store_forger_genesis(here: AttackNetwork) -> None:
 FIRST = genesis(FORGER, machine_clock() - 60_000)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("name", FORGERIES)
 async def test_a_forged_entry_is_rejected_and_penalised(tmp_path: Path, name: str) -> None:
@@ -67,6 +68,7 @@ BAD_MESSAGES: dict[str, bytes] = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("name", BAD_MESSAGES)
 async def test_a_malformed_gossip_message_is_not_stored_and_its_sender_is_penalised(

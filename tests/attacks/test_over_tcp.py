@@ -17,7 +17,7 @@ from tests.attacks.village import GOSSIP, varint
 from passby.node.net_libp2p import Libp2pNetwork
 from passby.protocol.errors import RemoteError
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 @pytest.fixture(scope="module")

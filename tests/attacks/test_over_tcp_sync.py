@@ -85,6 +85,7 @@ async def test_attack_02_the_node_withstands_gossip_in_non_canonical_msgpack(bot
         )
 
 
+@pytest.mark.long
 async def test_attack_05_the_node_withstands_the_endless_replay_of_one_entry(both: Pair) -> None:
     first = genesis(FORGER, machine_clock() - 60_000)
     again = encode_record(offer(FORGER, first, machine_clock()))
@@ -138,6 +139,7 @@ async def test_attack_17_a_peer_that_floods_proofs_about_unknown_authors_is_disc
         assert ledger.evidence(one.public) == []
 
 
+@pytest.mark.long
 async def test_attack_18_a_peer_that_floods_tiny_sync_frames_is_disconnected(both: Pair) -> None:
     async def flood(mallory: Mallory) -> None:
         await mallory.send(HELLO + frame(99, b"") * (SMALL_FRAMES_MAX + UNKNOWN_FRAMES_MAX + 2))
@@ -146,6 +148,7 @@ async def test_attack_18_a_peer_that_floods_tiny_sync_frames_is_disconnected(bot
         await until_cut_off(network, both, flood)
 
 
+@pytest.mark.long
 async def test_attack_18_a_peer_that_sends_an_endless_sync_stream_is_disconnected(
     both: Pair,
 ) -> None:
@@ -158,6 +161,7 @@ async def test_attack_18_a_peer_that_sends_an_endless_sync_stream_is_disconnecte
         await until_cut_off(network, both, send_endlessly)
 
 
+@pytest.mark.long
 async def test_attack_18_the_node_withstands_a_peer_that_requests_entries_but_never_reads(
     both: Pair,
 ) -> None:
@@ -170,6 +174,7 @@ async def test_attack_18_the_node_withstands_a_peer_that_requests_entries_but_ne
             await mallory.send(HELLO + LISTED + want)
 
 
+@pytest.mark.long
 async def test_attack_22_a_peer_that_serves_a_corrupt_chain_in_bulk_is_disconnected(
     both: Pair,
 ) -> None:
@@ -191,6 +196,7 @@ async def test_attack_22_a_peer_that_serves_a_corrupt_chain_in_bulk_is_disconnec
         await until_cut_off(network, both, send_chain)
 
 
+@pytest.mark.long
 async def test_attack_31_a_peer_that_sends_a_chain_beyond_its_storage_quota_is_disconnected(
     both: Pair,
 ) -> None:

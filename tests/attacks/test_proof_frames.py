@@ -91,6 +91,7 @@ def forgeries() -> Iterable[tuple[str, Proof]]:
     yield "checkpoints", Proof(ProofKind.CHECKPOINT, ROOTS_RULE, (), claims=claims)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "proof"), list(forgeries()), ids=lambda value: str(value)[:24])
 async def test_a_forged_proof_is_rejected_and_its_sender_penalised(

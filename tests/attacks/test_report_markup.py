@@ -77,6 +77,7 @@ def test_a_name_cannot_smuggle_markup_into_the_report(name: str) -> None:
     assert not {"\u202e", "\u2028", "\u0085"} & set(text)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @given(st.text(min_size=1, max_size=40))
 def test_arbitrary_text_adds_no_html_tags_to_the_audit_report(text: str) -> None:

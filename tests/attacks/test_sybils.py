@@ -137,6 +137,7 @@ async def test_a_flood_of_sybils_leaves_honest_listings_visible(
     await eventually(lambda: count_fake_offers() <= small_quota // CHAIN_WEIGHT_MIN)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_a_flood_does_not_evict_an_author_known_for_a_day(
     lane: Street, small_quota: int
@@ -155,6 +156,7 @@ async def test_a_flood_does_not_evict_an_author_known_for_a_day(
     assert ann.has_lot(lot)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_a_flood_through_sync_cannot_fill_the_disk(both: Street, small_quota: int) -> None:
     """Covers attack 31 in README.md: an attacker syncs many long chains of fake authors."""

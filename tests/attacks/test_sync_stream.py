@@ -72,6 +72,7 @@ async def test_a_flood_of_tiny_messages_closes_the_stream(tmp_path: Path, kind: 
         await here.mallory.is_cut_off()
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_a_slow_reader_blocks_nobody_and_uses_little_memory(tmp_path: Path) -> None:
     async with attack_network(tmp_path) as here:
@@ -101,6 +102,7 @@ async def test_a_peer_that_goes_silent_after_hello_does_no_harm(tmp_path: Path) 
         assert here.score == 0
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("lead", [RUN_MAX // 2, 2 * RUN_MAX, 10**6])
 async def test_peers_that_announce_heads_but_never_send_them_block_nobody(
@@ -166,6 +168,7 @@ async def test_a_peer_that_serves_a_corrupt_long_chain_is_disconnected_after_its
         assert here.holds(author.public) == 0
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("name", FORGERIES)
 async def test_a_forged_entry_is_rejected(tmp_path: Path, name: str) -> None:

@@ -176,6 +176,7 @@ async def test_a_flood_of_proposals_by_one_stranger_does_not_displace_those_of_o
     assert asked[0] in waiting()
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_proposals_by_fake_keys_do_not_change_the_sync_scope(
     lane: Street,

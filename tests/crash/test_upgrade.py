@@ -48,6 +48,7 @@ def left_by_kills(home: Path, *words: str) -> list[Path]:
     return sorted(home.parent.glob("home.*"))
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_a_data_directory_opens_without_loss_after_its_upgrade_is_killed_at_any_step(
     home: Path,
@@ -66,6 +67,7 @@ def test_a_data_directory_opens_without_loss_after_its_upgrade_is_killed_at_any_
         assert {path.name for path in one.iterdir()} == {"passby.db", "state.db", "before"}
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_a_data_directory_opens_without_loss_after_its_rollback_is_killed_at_any_step(
     home: Path,

@@ -145,6 +145,7 @@ TestTheBookAgreesWithADict = pytest.mark.slow(BookAgainstDict.TestCase)
 TestTheBookAgreesWithADict.settings = settings(max_examples=examples(25), stateful_step_count=20)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("around", sorted(AROUND))
 @given(data=st.data())

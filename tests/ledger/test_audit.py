@@ -256,6 +256,7 @@ def damaged_reports(key: SigningKey, seq: int, *, signatures: bool) -> Iterator[
         yield len(entry.raw), world.audit(signatures=signatures)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("seq", [1, 2, 3, 6])
 def test_the_full_audit_reports_any_flipped_bit_as_corruption_and_not_as_misbehaviour(

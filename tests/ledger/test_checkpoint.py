@@ -133,6 +133,7 @@ def test_a_checkpoint_is_capped_at_the_signature_limit_that_the_parser_accepts()
     assert parse_checkpoint(full.encode()) == full
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_every_flipped_bit_of_a_cosigned_checkpoint_is_refused_or_voids_one_cosignature() -> None:
     good = COSIGNED.encode()

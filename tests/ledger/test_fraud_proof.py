@@ -426,6 +426,7 @@ def samples() -> dict[str, Proof]:
     return {"fork": fork, "stock over runs": stock, "trade": trade}
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("name", list(samples()))
 def test_every_flipped_bit_of_a_proof_is_refused(name: str) -> None:

@@ -315,6 +315,7 @@ def test_corruption_in_the_summaries_of_pruned_history_is_detected(
     assert total(report) == 5 * BLOCK
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_the_audit_detects_flipped_bits_in_the_checkpoint_that_covers_pruned_entries(
     sqlite: SqliteStore,

@@ -262,6 +262,7 @@ def test_resuming_from_an_unknown_change_number_announces_all_chain_heads() -> N
     assert left.named == len(KEYS)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @given(st.integers(0, 2**32))
 def test_no_change_is_missed_across_random_disconnects(seed: int) -> None:

@@ -85,6 +85,7 @@ async def confirmed(ann: Household, ben: Household, **listed: Any) -> tuple[byte
 # --- propagation of offers -------------------------------------------------------------
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_an_offer_reaches_a_neighbours_book_by_gossip_alone(
     environment: tuple[NetworkFactory, Path | None],

@@ -22,7 +22,7 @@ from passby.node.cli.framework import Session
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 from passby.protocol.errors import ChangedError
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 NOTICE = (
     "Only the seller sees your name and the price you agree on. The seller could pass them on."

@@ -363,6 +363,7 @@ class World:
 seeds = st.integers(0, 2**32 - 1)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @given(seeds)
 @settings(max_examples=examples(200))
@@ -379,6 +380,7 @@ def test_an_honest_party_is_never_at_fault_and_resolves_each_reservation_exactly
             assert len(resolved) == 1, (seed, number, resolved)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @given(seeds)
 @settings(max_examples=examples(200))
@@ -458,6 +460,7 @@ def test_the_entries_of_a_random_history_give_the_same_trade_state_in_any_order(
     assert trades[0] == trades[1] == trades[2]
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_the_random_histories_reach_every_trade_state_and_six_kinds_of_fault() -> None:
     states: set[TradeState] = set()

@@ -569,6 +569,7 @@ class Trades(RuleBasedStateMachine):
         assert not [f for f in report.findings if f.severity is Severity.CORRUPT]
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_every_trade_terminates_and_conserves_stock() -> None:
     run_state_machine_as_test(  # type: ignore[no-untyped-call]  # Hypothesis gives it no types
@@ -593,6 +594,7 @@ def test_a_trade_abandoned_at_any_step_still_terminates_and_conserves_stock(
     trades.teardown()
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("shape", sorted({*SHAPES}))
 def test_every_kind_of_trade_can_be_settled(shape: str) -> None:

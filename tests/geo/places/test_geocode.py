@@ -33,6 +33,7 @@ LOS_ANGELES = (34.05, -118.2)
 MUNICH = (48.137, 11.576)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "home", "at"),
@@ -158,6 +159,7 @@ def test_an_ambiguous_place_name_raises_an_error_whose_suggestions_each_resolve(
     assert apart_km(one.at, other.at) > 20
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("text", ["", "x", "?!", "Hintertupfingen", "Ыыыыы", "a\tb\nc", "-", ","])
 def test_an_unknown_place_is_refused_with_a_hint(text: str) -> None:
@@ -196,6 +198,7 @@ def test_the_nearest_place_is_found_across_a_border_and_the_date_line() -> None:
     assert island.country == "FJ"
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_the_gazetteer_of_every_country_loads_and_has_valid_latitudes() -> None:
     for country in all_countries():
@@ -214,6 +217,7 @@ def _point(text: str) -> Point:
     return latitude, longitude
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize(("text", "home", "expected"), _queries())
 def test_each_sample_query_gives_the_expected_place_valid_choices_or_a_not_found_error(

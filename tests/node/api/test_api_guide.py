@@ -169,6 +169,7 @@ def nodes(tmp_path: Path) -> Iterator[dict[str, LocalNode]]:
         yield {"anna": anna, "bo": bo}
 
 
+@pytest.mark.long
 def test_the_examples_produce_the_documented_output(
     nodes: dict[str, LocalNode], tmp_path: Path
 ) -> None:

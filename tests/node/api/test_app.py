@@ -15,7 +15,7 @@ from passby.node.api.client import Client, NoAnswerError
 from passby.node.api.openapi import openapi_document
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 HOUR_MS: Final = 3_600_000
 

@@ -20,6 +20,7 @@ NOW = Now(1_798_000_000_000, UTC)
 SENTENCES = Path(__file__).parents[1] / "nlu" / "said.txt"
 
 
+@pytest.mark.long
 def test_converting_a_parse_result_to_the_api_response_type_loses_no_field() -> None:
     lines = SENTENCES.read_text("utf-8").splitlines()
     sentences = [line.partition(" => ")[0] for line in lines if " => " in line]

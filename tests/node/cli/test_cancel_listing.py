@@ -13,7 +13,7 @@ from tests.node.cli.neighbours import (
 )
 from tests.polling import until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 def test_cancel_closes_the_users_own_listing_by_name_or_id(pair: Pair, capsys: Capture) -> None:

@@ -31,6 +31,7 @@ passby up 2>"$2/up"; echo "up $?"
 """
 
 
+@pytest.mark.long
 def test_status_reports_a_full_disk_and_failed_writes_exit_with_the_documented_code(
     tmp_path: Path,
 ) -> None:

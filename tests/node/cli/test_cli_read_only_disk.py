@@ -37,6 +37,7 @@ def can_mount_read_only(folder: Path) -> bool:
     return bool(shutil.which("unshare")) and run_on_read_only_disk(folder, "true").returncode == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("closed", [True, False])
 def test_audit_and_backup_work_on_a_read_only_disk(tmp_path: Path, *, closed: bool) -> None:
     if not can_mount_read_only(tmp_path):

@@ -12,7 +12,7 @@ from tests.polling import until
 from passby.node.home.data_directory import Home
 from passby.protocol.keys import Certificate
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 Three = tuple[Neighbour, Neighbour, Neighbour]
 MACHINE = ["offer", "Sewing machine", "--category", "tools/sewing", "--price", "20EUR"]

@@ -55,6 +55,7 @@ def test_every_command_has_exactly_one_documented_path() -> None:
     assert sorted(leaves) == sorted([*expected, "completion"])
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_help_is_shown_under_the_documented_path_however_it_is_requested(capsys: Capture) -> None:
     for path, command in TREE.items():
@@ -99,6 +100,7 @@ def test_hints_replace_command_aliases_with_the_documented_names(line: str, expe
     assert documented(expected) == expected
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_no_sample_sentence_is_mistaken_for_a_documented_subcommand() -> None:
     files = [*ROOT.glob("scripts/reader/sentences/*.txt"), ROOT / "tests/node/cli/intents.txt"]
@@ -144,6 +146,7 @@ def test_an_unknown_command_fails_and_suggests_the_likely_command(
     assert suggested in error
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_python_m_passby_runs_the_cli() -> None:
     command = [sys.executable, "-m", "passby", "audit", "--no-such-option", "--json"]
@@ -151,6 +154,7 @@ def test_python_m_passby_runs_the_cli() -> None:
     assert result.returncode == json.loads(result.stderr)["error"]["exit_code"] == 64
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_documented_subcommands_accept_free_text_and_preview_edits(
     pair: Pair, capsys: Capture

@@ -74,6 +74,7 @@ def test_the_hint_scanner_detects_an_undocumented_command(source: str) -> None:
     assert undocumented(hints_in_code(source))
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_no_hint_names_an_undocumented_command() -> None:
     found = {}

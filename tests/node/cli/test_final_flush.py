@@ -10,7 +10,7 @@ import pytest
 
 from passby.protocol.errors import Exit
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 def run(*args, **streams):

@@ -45,6 +45,7 @@ def _terminal_output(arguments: list[str], no_color: str) -> bytes:
     return output
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("arguments", "text"),
     [

@@ -22,6 +22,7 @@ from passby.node.parsing.limits import FREE_TEXT_MAX
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.skipif(sys.platform == "darwin", reason="APFS takes only UTF-8 file names"),
+    pytest.mark.long,
 ]
 LATIN_1 = os.fsdecode(b"Vorr\xe4te")
 PASSBY = [sys.executable, "-m", "passby.node.cli"]

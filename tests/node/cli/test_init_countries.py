@@ -53,6 +53,7 @@ _MARCH_4_2099_MS = 4_076_308_800_000
 _DAY_MS = 86_400_000
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("city", SALES)
 def test_a_household_lists_finds_and_buys_in_its_own_currency_and_units(
     city: str, tmp_path: Path, capsys: Capture

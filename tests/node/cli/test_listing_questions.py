@@ -12,7 +12,7 @@ from tests.node.cli.read_property import run_and_record
 
 from passby.node.cli.framework import Session
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 def published(home, *words: str) -> dict:

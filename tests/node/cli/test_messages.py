@@ -10,7 +10,7 @@ from passby.node.api import market_endpoints
 from passby.node.api.client import Client
 from passby.node.home.data_directory import Home
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 LADDER = ["offer", "Ladder", "--category", "tools/ladder", "--price", "10EUR"]
 CHAIR = ["offer", "Chair", "--category", "furniture/chair", "--price", "5EUR"]

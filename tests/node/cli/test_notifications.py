@@ -60,6 +60,7 @@ def two(tmp_path: Path) -> Iterator[tuple[RecordingNode, RecordingNode]]:
         bo.down()
 
 
+@pytest.mark.long
 def test_each_side_is_notified_exactly_once_even_across_a_restart(
     two: tuple[RecordingNode, RecordingNode], capsys: Capture
 ) -> None:

@@ -22,7 +22,7 @@ from passby.node.cli import run
 from passby.node.cli.command_tree import documented
 from passby.node.cli.framework import Session
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 @pytest.fixture(scope="module")

@@ -27,7 +27,7 @@ from tests.polling import until
 from passby.node.cli import run
 from passby.node.cli.trade_state_text import day
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 def test_a_yes_or_no_message_for_a_pending_request_suggests_the_trade_step(

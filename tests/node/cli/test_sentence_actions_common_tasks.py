@@ -22,7 +22,7 @@ from tests.node.cli.neighbours import (
 )
 from tests.polling import until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 def found(one: Neighbour, capsys: Capture, thing: str) -> Any:

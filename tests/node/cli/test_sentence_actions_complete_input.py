@@ -9,7 +9,7 @@ import pytest
 from tests.node.cli.neighbours import Capture, Pair, cli_error_lines, cli_output, wait_for_listing
 from tests.polling import until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 def test_a_sentence_with_a_later_end_date_does_not_close_the_listing_now(

@@ -17,7 +17,7 @@ from tests.polling import until
 
 from passby.node.cli import run
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 @pytest.fixture(scope="module")

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from tests.polling import until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 _EXPORT = Path(__file__).parents[1] / "features" / "audit" / "export_sample.ndjson"
 _COPIES = 2000

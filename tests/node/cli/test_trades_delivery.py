@@ -26,6 +26,7 @@ def three_nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Neigh
             one.down()
 
 
+@pytest.mark.long
 def test_a_carrier_returns_undelivered_goods_and_the_seller_relists_them(
     three_nodes: list[Neighbour], capsys: Capture
 ) -> None:

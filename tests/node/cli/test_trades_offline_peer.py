@@ -10,7 +10,7 @@ import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, Pair, join
 from tests.polling import until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 @contextmanager

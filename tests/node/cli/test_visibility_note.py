@@ -15,7 +15,7 @@ from tests.polling import until
 
 from passby.node.cli import run
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 NOTICE = "Only the seller sees your name and the price you agree on."
 PUBLIC = "Everyone will see that you bought this"

@@ -42,6 +42,7 @@ def _log(home: Home) -> str:
     return home.log_path.read_text() if home.log_path.exists() else ""
 
 
+@pytest.mark.long
 def test_a_background_node_reloads_on_sighup_and_closes_its_ports_before_unlocking(
     tmp_path: Path,
 ) -> None:

@@ -63,6 +63,7 @@ def test_a_start_that_fails_on_a_port_in_use_is_not_recorded_as_a_crash(daemon: 
     assert daemon.client.call("GET", "/v1/status")["failed_runs"] == []
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_the_service_manager_is_notified_of_ready_watchdog_and_stopping(
     daemon: Daemon, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -85,6 +86,7 @@ def test_the_service_manager_is_notified_of_ready_watchdog_and_stopping(
     assert process.returncode == 0
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_an_unreadable_run_history_does_not_prevent_startup(daemon: Daemon) -> None:
     daemon.home.runs_path.write_text("{")
@@ -92,6 +94,7 @@ def test_an_unreadable_run_history_does_not_prevent_startup(daemon: Daemon) -> N
     assert daemon.client.call("GET", "/v1/status")["failed_runs"] == []
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_only_crashes_of_the_last_24_hours_are_reported_and_their_history_is_bounded(
     tmp_path: Path,
@@ -143,6 +146,7 @@ def analyzed(*words: str, runtime: Path) -> str:
     return done.stdout + done.stderr
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="no systemd here")
 @pytest.mark.system
 def test_systemd_finds_nothing_wrong_with_the_units(tmp_path: Path) -> None:

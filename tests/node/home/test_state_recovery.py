@@ -80,6 +80,7 @@ def test_a_damaged_table_is_reported_as_lost_if_the_recovery_copy_is_unreadable(
     assert database.read_all(home / database.COPY_NAME)["wishes"] == NEW
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(30))
 def test_flipped_bits_never_change_user_data_unnoticed(home, seed):

@@ -240,6 +240,7 @@ async def check_random_history(store: SqliteStore, data: st.DataObject) -> None:
     ]
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("opened", [memory, sqlite])
 @settings(max_examples=examples(60), deadline=None)
@@ -251,6 +252,7 @@ def test_books_restored_from_any_snapshot_equal_books_rebuilt_from_the_ledger(
         trio.run(check_random_history, store, data, clock=MockClock(autojump_threshold=0))
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_a_killed_node_restarts_with_its_open_listings(tmp_path: Path) -> None:
     (port,) = free_ports(1)

@@ -60,6 +60,7 @@ async def exchange_messages(ann, ben, after_h=1):
     return lot
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test

@@ -60,6 +60,7 @@ def test_an_environment_variable_turns_lazy_imports_off() -> None:
     subprocess.run([sys.executable, "-c", EAGER_PROGRAM], check=True, env=environment)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_unused_library_modules_are_loaded_only_on_demand() -> None:
     done = subprocess.run(

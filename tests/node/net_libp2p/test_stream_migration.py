@@ -322,6 +322,7 @@ async def move_in(here: Street, name: str) -> Household:
     return household
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize(("count", "is_older"), [(1500, False), (600, True)])
 async def test_relayed_peers_sync_the_full_chain_after_a_vouch_and_can_trade(
@@ -365,6 +366,7 @@ async def test_relayed_sync_works_with_an_older_peer_that_ignores_the_circuit_li
         await eventually(lambda: len(ben.participant.market.offers) == 500)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_an_older_peer_syncs_a_chain_whose_batches_exceed_the_circuit_byte_limit() -> None:
     async with hidden_street() as here:

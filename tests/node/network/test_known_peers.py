@@ -59,6 +59,7 @@ def test_the_address_book_limits_how_many_peers_one_source_can_advertise() -> No
     assert known.tell("real", [multiaddr("203.0.113.1", "real")], "honest")
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_advertised_peers_are_evicted_but_reached_ones_are_not() -> None:
     known = KnownPeers()

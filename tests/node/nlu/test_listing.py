@@ -242,6 +242,7 @@ def outcome(case: dict) -> str:
     )
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_classified_ads_are_parsed_correctly_or_raise_a_question() -> None:
     outcomes = {case["words"]: outcome(case) for case in ADS}

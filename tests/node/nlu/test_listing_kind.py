@@ -125,6 +125,7 @@ def outcome(kind: str, price: str, amounts: str, text: str) -> str:
     return "right" if is_right else "misread"
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_no_ad_is_published_with_the_wrong_kind_price_or_quantity() -> None:
     outcomes = {ad[3]: outcome(*ad) for ad in ADS}

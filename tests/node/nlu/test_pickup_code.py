@@ -23,6 +23,7 @@ def codes() -> list[tuple[str, ...]]:
     return list(zip(*columns, strict=True))
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("sentence", "rest"),

@@ -28,6 +28,7 @@ async def test_the_notification_of_a_new_buyers_request_includes_their_name_and_
         ]
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("ending", ["none", "withdrawn", "expired"])
 @pytest.mark.parametrize("buyer", ["blocked", "unproven"])

@@ -202,6 +202,7 @@ async def test_damage_found_while_appending_to_a_partly_stored_chain_is_reported
     assert ada.public in suspects
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("statement", "may_append"),
     [

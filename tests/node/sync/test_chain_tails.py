@@ -61,6 +61,7 @@ async def long_chain_beside_newcomer(here: Street, count: int = 100) -> tuple[Ho
     return ann, ben
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_a_newcomer_sees_the_newest_open_listings_and_never_a_closed_one(
     here: Street,

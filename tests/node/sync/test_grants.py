@@ -33,6 +33,7 @@ async def close(node, lot):
     await node.append_drafts([Draft(EntryType.CLOSE, (lot,), move=Close(stock.lot_seq))])
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @pytest.mark.parametrize("step", ["accept", "cancel"])

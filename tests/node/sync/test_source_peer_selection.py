@@ -16,6 +16,7 @@ from passby.node.network.interface import PeerId
 from passby.node.storage.limits import SYNC_STALL_S
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_a_node_switches_to_syncing_a_chain_from_the_peer_that_delivers_it_soonest() -> None:
     maker = MemoryNetworkFactory()

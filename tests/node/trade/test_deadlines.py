@@ -32,6 +32,7 @@ async def code_of(buyer, trade, after_h=1):
         return node.trading.trade_service.code(node.trading.trade_service.trade(trade))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test
 async def test_a_request_and_its_acceptance_suffice_to_get_the_address_and_a_valid_pickup_code(
@@ -167,6 +168,7 @@ async def test_a_late_acceptance_replaces_the_notification_that_the_request_expi
             assert notification_texts(ben) == [ACCEPTED]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("answer_h", "is_slow"), [(1, False), (20, True)])
 @simulated_test
 async def test_a_sellers_estimated_response_time_ignores_requests_from_the_last_week(

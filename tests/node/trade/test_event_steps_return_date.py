@@ -48,6 +48,7 @@ async def _due_dates(pair, trade):
     return {trader.trades.trade(trade)["legs"][0]["back_by_ms"] for trader in pair[:2]}
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("days", [2, 10])
 async def test_an_accepted_return_date_replaces_the_listed_loan_period(pair, days):

@@ -73,6 +73,7 @@ async def hand_over(ann, ben, trade, *, is_paid=True):
             await take_step(ann, trade, "paid")
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @simulated_test
 async def test_address_and_bank_details_expire_on_each_device_30_days_after_the_trade(
@@ -201,6 +202,7 @@ async def test_a_quote_can_still_be_accepted_after_both_parties_delete_the_chat(
     assert trade_json(ben, bytes.fromhex(trade["id"]))["state"] == "CONFIRMED"
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @simulated_test
 async def test_deleting_a_chat_hides_its_declined_bid_at_once_and_erases_it_later(world, ann, ben):

@@ -224,6 +224,7 @@ CHANGES: Final[dict[str, dict[str, Any]]] = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("value", CHANGES)
 async def test_a_waitlisted_request_is_not_auto_accepted_if_the_offers_terms_have_changed(
@@ -358,6 +359,7 @@ class EditRace:
                 assert total <= now_minor * leg.amount
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 async def test_a_buyer_never_owes_more_than_was_shown_despite_random_edits(

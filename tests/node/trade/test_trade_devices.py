@@ -48,6 +48,7 @@ def test_all_devices_agree_after_random_steps(seed):
     assert random_devices.run(seed)["events"] > 0
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @simulated_test
 async def test_a_discount_agreed_on_secondary_devices_reaches_both_parties_main_devices(
@@ -83,6 +84,7 @@ async def test_a_second_device_gets_the_address_and_the_cancellation(world, ann,
         assert "Ann cancelled the pickup of “Chair”." in notification_texts(phone)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @simulated_test
 async def test_refunds_on_two_devices_add_up_and_keep_their_dates(world, ann, ben):
@@ -101,6 +103,7 @@ async def test_refunds_on_two_devices_add_up_and_keep_their_dates(world, ann, be
     ] == [0, 2, 3]
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @simulated_test
 async def test_a_refund_still_reaches_the_buyer_after_its_original_message_has_expired(
@@ -116,6 +119,7 @@ async def test_a_refund_still_reaches_the_buyer_after_its_original_message_has_e
     assert trade_json(ann, trade)["talk"][-1]["state"] == "sent"
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("has_new_keys", [False, True])
 @simulated_test

@@ -152,6 +152,7 @@ async def cancelled(ann, ben, _dan):
     return result
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "way",

@@ -74,6 +74,7 @@ def quorum_status(taker: Household, trade: bytes) -> QuorumStatus:
     return found
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_a_buyer_confirms_once_two_of_three_witnesses_have_cosigned(
     environment: tuple[NetworkFactory, Path | None],

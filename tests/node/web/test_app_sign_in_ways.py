@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from tests.node.web.browsers import Browser
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 def test_pages_explain_how_to_sign_in_again_before_and_after_signing_out(

@@ -36,6 +36,7 @@ def _pages(browser: Browser) -> int:
     return len(opened)
 
 
+@pytest.mark.long
 def test_without_any_feature_nodes_trade_and_show_their_pages(
     browser_pair: tuple[Browser, Browser],
 ) -> None:

@@ -10,6 +10,7 @@ from passby.node.lab.demo.local_cluster import wait_for
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.long
 def test_listings_beyond_the_radius_appear_under_further_away_and_match_wider_alerts(
     browser_pair: tuple[Browser, Browser],
 ) -> None:

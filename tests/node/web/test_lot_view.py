@@ -35,6 +35,7 @@ def test_a_listing_gets_an_illustration_that_matches_its_title_or_none(
     assert drawing_of({"name": name, "category": "food"}) == drawing
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_every_drawing_exists_as_svg_and_jpeg() -> None:
     for drawing in {drawing_of({"name": line.ways[0][0]}) for line in LISTED}:
@@ -59,6 +60,7 @@ def test_districts_rank_before_postcodes_and_town_wide_postcodes_are_omitted() -
     assert not any(place.name.startswith("201") for place in known_around((45.464, 9.19), 1))
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_with_us_units_the_amount_is_asked_for_in_pounds(
     browser_pair: tuple[Browser, Browser],

@@ -19,7 +19,7 @@ from passby.node.home.data_directory import Home
 from passby.node.lab.demo.local_cluster import LocalNode, wait_for
 
 __all__ = ["three"]
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 WARNING = "would show everyone that you are the buyer"
 

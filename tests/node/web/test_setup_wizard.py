@@ -48,6 +48,7 @@ def home(tmp_path: Path) -> Iterator[Path]:
     run_passby("--home", str(folder), "down")
 
 
+@pytest.mark.long
 def test_completing_setup_creates_a_data_directory_and_opens_the_home_page(home: Path) -> None:
     with passby(home, "start", *_HERE) as start:
         assert start.stdout
@@ -155,6 +156,7 @@ def test_a_deferred_recovery_phrase_is_stored_until_two_words_are_confirmed(home
     assert http_request(origin, "/node/words", Cookie=cookie).location == "/node"
 
 
+@pytest.mark.long
 def test_setup_with_an_invite_link_joins_the_neighbour(home: Path, tmp_path: Path) -> None:
     (port,) = free_ports(1)
     anna = LocalNode(tmp_path / "a", "Anna", "881969c9d9fffff", port, time.time_ns() // 1_000_000)
@@ -193,6 +195,7 @@ def test_setup_with_an_invite_link_joins_the_neighbour(home: Path, tmp_path: Pat
         anna.stop()
 
 
+@pytest.mark.long
 def test_start_with_a_name_and_a_place_sets_up_the_node_without_the_wizard(home: Path) -> None:
     with passby(home, "start", "Marta", "Haarlem", *_HERE) as start:
         said, _ = start.communicate()

@@ -39,6 +39,7 @@ async def test_a_url_made_while_the_file_is_missing_is_not_cached(script):
     assert await cache_control(url) == "no-cache"
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_templates_load_existing_style_sheets_and_scripts_by_version():
     environment = make_environment()

@@ -267,6 +267,7 @@ def test_every_flipped_bit_of_a_file_is_refused(name: str) -> None:
                 check_bundle(bytes(changed), T0)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("name", list(SAMPLES))
 def test_a_flipped_bit_in_a_bundle_is_detected_even_if_the_hash_is_recomputed(

@@ -123,6 +123,7 @@ async def assert_clean_audit(bystander: Household, trade: bytes, *sellers: House
     assert (report.findings, report.trades) == ([], 1)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["settled", "cancelled", "loan"])
 async def test_a_third_partys_audit_of_a_private_trade_has_no_findings(

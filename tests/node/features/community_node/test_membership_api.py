@@ -23,7 +23,7 @@ from passby.node.network.known_peers import PastNeighbours
 from passby.protocol.community_link import CommunityLink
 from passby.protocol.errors import LocalError
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 NAME = "Elm <b>Street"
 CLOSED = ("/ip4/127.0.0.1/tcp/1",)

@@ -16,7 +16,7 @@ from tests.shell import run_passby
 from passby.node.api.client import Client
 from passby.node.home.data_directory import Home
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 class UninitialisedNode(Neighbour):

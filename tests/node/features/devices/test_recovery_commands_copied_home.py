@@ -18,7 +18,7 @@ from tests.polling import until
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.node.home.rollback_guard import NAME, RollbackGuard
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 SAW = ("offer", "Saw", "--category", "tools", "--price", "5EUR")
 

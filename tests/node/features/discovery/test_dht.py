@@ -100,6 +100,7 @@ def test_distance_is_the_xor_metric() -> None:
     assert nearest(peers, key, 40) == sorted(peers, key=lambda peer: table_distance(peer, key))
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_five_nodes_in_a_line_find_the_peers_in_their_cell() -> None:
     nodes = [make("0"), make("1", AWAY), make("2", AWAY), make("3", AWAY), make("4")]

@@ -38,6 +38,7 @@ def test_the_fork_server_survives_a_failed_fork_and_waits_before_retrying(
     assert len(tries) == 1
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_a_child_exits_if_signalled_before_its_handler_is_installed(tmp_path: Path) -> None:
     """Otherwise `passby down` right after `passby up` waits until the child is killed."""

@@ -53,6 +53,7 @@ def test_only_session_cookies_from_an_earlier_release_are_upgraded_to_the_host_p
     assert upgraded(f"{name}={new_token}; {CHOSEN}={name}") == {}
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_the_recovery_phrase_reminder_is_shown_to_new_guests_but_not_to_legacy_guests(
     ada: Operator,

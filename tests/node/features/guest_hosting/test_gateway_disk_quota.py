@@ -21,6 +21,7 @@ def send(guest, path, text, upload):
     return http_request(guest.origin, path, start.encode() + upload + b"\r\n--end--\r\n", **headers)
 
 
+@pytest.mark.long
 def test_a_guest_over_the_disk_quota_can_send_chat_text_but_no_photos(ada):
     seller, buyer = ada.take("Lea"), ada.take("Max")
     listed = ada.node("Lea").call("POST", "/v1/lots", body={"lots": [CHAIR | {"side": "offer"}]})

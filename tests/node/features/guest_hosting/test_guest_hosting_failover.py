@@ -51,6 +51,7 @@ async def accepted_in_her_absence(ina, ben):
     return trade
 
 
+@pytest.mark.long
 @simulated_test
 async def test_a_guest_is_backed_up_again_only_when_the_guests_own_data_changes(town):
     _elm, oak, ina, ben, lot = await seller_and_buyer(town)
@@ -71,6 +72,7 @@ async def test_a_guest_is_backed_up_again_only_when_the_guests_own_data_changes(
     assert "prekeys.json" not in dict(saved_file.files)
 
 
+@pytest.mark.long
 @simulated_test
 async def test_a_recovered_guest_receives_messages_that_arrived_after_the_last_backup(town):
     elm, oak, ina, ben, lot = await seller_and_buyer(town)
@@ -144,6 +146,7 @@ async def buyer_moves_and_the_old_host_returns(town):
     return ina, moved, ben, lot
 
 
+@pytest.mark.long
 @simulated_test
 async def test_a_guests_old_node_neither_sends_nor_stores_messages_after_the_move(town):
     ina, moved, ben, lot = await buyer_moves_and_the_old_host_returns(town)
@@ -158,6 +161,7 @@ async def test_a_guests_old_node_neither_sends_nor_stores_messages_after_the_mov
     assert received_texts(moved, lot) == ["Answer", "My address"]
 
 
+@pytest.mark.long
 @simulated_test
 async def test_a_revoked_devices_message_is_accepted_only_if_it_predates_the_revocation(town):
     ina, _moved, ben, lot = await buyer_moves_and_the_old_host_returns(town)
@@ -169,6 +173,7 @@ async def test_a_revoked_devices_message_is_accepted_only_if_it_predates_the_rev
         assert (await ben.node.messenger.receive(sealed))[0] is status
 
 
+@pytest.mark.long
 @simulated_test
 async def test_a_moved_guest_continues_a_chat_under_her_name_with_a_seller_who_lacks_her_chain(
     town,
@@ -301,6 +306,7 @@ async def test_an_uninvited_signup_is_forwarded_only_to_a_partner_host_with_open
     assert (await link(invited=False)).startswith("https://ash.example/begin/")
 
 
+@pytest.mark.long
 @simulated_test
 async def test_a_recovered_guest_receives_a_chat_photo_that_arrived_after_the_last_backup(town):
     elm, oak, ina, ben, lot = await seller_and_buyer(town)
@@ -315,6 +321,7 @@ async def test_a_recovered_guest_receives_a_chat_photo_that_arrived_after_the_la
     assert list(moved.home.pictures_path.glob(f"chat/{photo[:64]}*"))
 
 
+@pytest.mark.long
 @simulated_test
 async def test_guests_can_recover_after_hosting_is_turned_off_unless_they_were_removed(town):
     elm, oak = await town.community("Elm", "Oak")
@@ -363,6 +370,7 @@ async def test_a_warning_is_shown_if_the_partner_host_has_no_capacity_for_the_gu
     assert not ina.passes("second copy")
 
 
+@pytest.mark.long
 @simulated_test
 async def test_mail_is_still_delivered_after_a_delay_if_the_partner_host_cannot_store_it(town):
     elm, oak, ina, ben, lot = await seller_and_buyer(town)
@@ -400,6 +408,7 @@ async def test_a_partner_host_keeps_its_copy_of_delivered_mail_even_if_the_guest
     assert len(oak.mail_for(ina)) == 1
 
 
+@pytest.mark.long
 @simulated_test
 async def test_a_moved_guests_old_backup_is_evicted_when_backup_storage_is_full(town, monkeypatch):
     elm, oak = await town.community("Elm", "Oak")
@@ -502,6 +511,7 @@ async def test_an_agreed_trade_continues_as_one_new_trade_after_either_party_cha
     assert open_trades(anna) == open_trades(bo) == []
 
 
+@pytest.mark.long
 @simulated_test
 async def test_a_moved_buyer_is_not_told_that_their_own_reservation_went_to_somebody_else(town):
     _oak, _anna, bo, old = await moved_during_a_trade(

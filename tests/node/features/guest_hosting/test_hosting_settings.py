@@ -134,6 +134,7 @@ def test_the_https_form_of_an_invite_works_as_an_invite_and_as_a_setting() -> No
     assert config.bootstrap == (invite.link(),)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("flags", "is_on", "sign_up", "board"),

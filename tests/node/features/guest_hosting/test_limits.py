@@ -53,6 +53,7 @@ def other(ada: Operator) -> GuestBrowser:
     return ada.take("Lea")
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_no_node_leaves_its_keys_in_a_core_dump(ada: Operator, other: GuestBrowser) -> None:
     assert other
@@ -102,6 +103,7 @@ def test_a_process_within_its_cpu_share_or_its_burst_never_pauses(
     assert _work(core_share, burst_s, work_s=2 * WORK_PIECE_S) == ([], "")
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_other_guests_answer_while_one_worker_is_frozen(
     ada: Operator, greedy: GuestBrowser, other: GuestBrowser
@@ -144,6 +146,7 @@ class SlowForm:
         return status
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_a_guest_can_upload_only_one_form_with_photos_at_a_time(
     ada: Operator, greedy: GuestBrowser, other: GuestBrowser
@@ -164,6 +167,7 @@ def test_a_guest_can_upload_only_one_form_with_photos_at_a_time(
         assert {*sending.map(SlowForm.finish, forms)} == {303}
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_rejected_offer_forms_store_a_limited_number_of_photos_and_other_forms_store_none(
     ada: Operator, greedy: GuestBrowser
@@ -214,6 +218,7 @@ def test_text_messages_and_pickup_codes_are_exempt_from_the_storage_quota(
     assert not _takes_room(path, Headers({"content-length": str(size)}))
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_guessed_links_do_not_lock_out_the_holder_of_a_valid_one(
     ada: Operator, other: GuestBrowser
@@ -233,6 +238,7 @@ def test_guessed_links_do_not_lock_out_the_holder_of_a_valid_one(
     assert "passby node open" not in again.page
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_an_import_cannot_exceed_a_guests_listing_limit(
     ada: Operator, other: GuestBrowser, tmp_path: Path
@@ -250,6 +256,7 @@ def test_an_import_cannot_exceed_a_guests_listing_limit(
     assert "Lamp 1" not in str(ada.node("Lea").call("GET", "/v1/book", query={"own": 1}))
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_a_form_submission_waits_for_a_restarting_node(ada: Operator, other: GuestBrowser) -> None:
     lea = ada.wait_for_guest("Lea")

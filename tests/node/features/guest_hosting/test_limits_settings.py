@@ -86,6 +86,7 @@ def test_a_guest_who_moves_out_gets_the_default_network_settings_back(tmp_path: 
     assert moved_out(kept) == kept
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_a_full_or_overloaded_host_accepts_no_more_guests(tmp_path: Path) -> None:
     fine = MachineResources(load=4.9, memory=200 * 2**20, disk=2**30)
@@ -106,6 +107,7 @@ def test_a_full_or_overloaded_host_accepts_no_more_guests(tmp_path: Path) -> Non
         guests.invite("One more", 1)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_pending_open_signups_are_limited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     roomy = MachineResources(load=0, memory=2**40, disk=2**40)
@@ -124,6 +126,7 @@ def test_pending_open_signups_are_limited(tmp_path: Path, monkeypatch: pytest.Mo
         let_come(guests, "Eva", COMING_FOR_MS * 3)
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_a_guest_name_matches_in_any_unicode_normalisation(tmp_path: Path) -> None:
     own = Config(name="Ada", cell="881969c9b7fffff")

@@ -8,6 +8,7 @@ from tests.node.features.guest_hosting.conftest import Operator
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.long
 def test_signing_out_ends_every_guest_session_in_that_browser(ada: Operator) -> None:
     first, second, elsewhere = (ada.take(name) for name in ("Carla", "Dirk", "Emma"))
     shared = second._replace(cookie=f"{first.cookie}; {second.cookie}")

@@ -17,7 +17,7 @@ from tests.polling import until
 from passby.ledger.store_sqlite import SqliteReader
 from passby.node.home.data_directory import Home
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 ROWS = 1200
 

@@ -9,6 +9,7 @@ from tests.node.web.http_client import http_request
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.long
 def test_the_invitation_page_opens_on_the_lan_and_links_to_signup_at_the_community_node(
     browser_pair: tuple[Browser, Browser],
 ) -> None:

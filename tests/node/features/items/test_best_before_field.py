@@ -7,6 +7,7 @@ from tests.node.features.items.test_pages import add_item
 from tests.node.web.browsers import Browser, page_text
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_the_best_before_picker_shows_the_saved_date_and_resaving_it_records_no_change(
     browser_pair: tuple[Browser, Browser],

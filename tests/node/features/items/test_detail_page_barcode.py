@@ -7,6 +7,7 @@ from tests.node.features.items.test_pages import add_item
 from tests.node.web.browsers import Browser, page_text
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_a_typed_barcode_is_checked_and_normalised(browser_pair: tuple[Browser, Browser]) -> None:
     anna, _ = browser_pair

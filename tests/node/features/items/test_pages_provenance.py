@@ -13,7 +13,7 @@ from passby.node.parsing.reporting_periods import parse_period
 from passby.node.parsing.times import local_zone
 from passby.protocol.errors import LocalError
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 GTIN = "4012345678901"
 

@@ -14,6 +14,7 @@ pytestmark = pytest.mark.e2e
 WARNING = "shows everyone, permanently, that you bought it"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "commands"),
     [

@@ -27,6 +27,7 @@ SEARCHED, OWNED = "xylophone", "Nappies"
 PIECE = {"unit": "H87", "amount": 1, "price": {"minor": 500, "per_amount": 1, "currency": "EUR"}}
 
 
+@pytest.mark.long
 async def test_searching_training_and_recommending_send_no_private_data(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -42,6 +42,7 @@ def test_only_offers_that_found_a_buyer_are_used_as_reference_sales_for_a_sugges
     assert 0 < suggestion.price.knots[-1][1] < suggestion.price.minor <= reference
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 def test_a_node_prices_goods_from_its_neighbours_trades(tmp_path: Path) -> None:
     place, now_ms = cell_text(cell_at(52.37, 4.88)), machine_clock()

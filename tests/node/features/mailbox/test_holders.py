@@ -206,6 +206,7 @@ async def test_the_buyer_gets_no_pickup_address_if_the_seller_changes_it_and_the
         assert notification_texts(ben) == ["Ann cancelled your reservation of “Brake fluid DOT 4”."]
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("setup", ALWAYS_ON)
 @simulated_test

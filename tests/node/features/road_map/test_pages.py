@@ -12,7 +12,7 @@ from tests.node.web.browsers import CELL, Browser
 from passby.node.clock import machine_clock
 from passby.node.lab.demo.local_cluster import LocalNode, free_ports, wait_for
 
-pytestmark = [needs_extra, pytest.mark.e2e]
+pytestmark = [needs_extra, pytest.mark.e2e, pytest.mark.long]
 ROUTE = {
     "places": [{"name": "x", "latitude": lat, "longitude": lon} for lat, lon in (START, END)],
     "weekdays": [0],

@@ -98,6 +98,7 @@ async def test_the_node_subscribes_to_extra_areas_that_the_road_map_shows_to_be_
     assert topic_cell(cell_at(*FAR_VILLAGE)) in subscribed[-1]
 
 
+@pytest.mark.long
 @simulated_test
 async def test_detour_tables_survive_a_restart_and_are_deleted_with_their_route(
     driver, seller, built_map

@@ -49,6 +49,7 @@ async def test_a_strangers_route_requests_cause_at_most_ten_notifications_a_day_
         assert len(await seller.notices()) == min(count, 10)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @simulated_test
 async def test_a_withheld_notification_is_sent_when_the_quota_is_renewed(driver, seller, stranger):

@@ -68,6 +68,7 @@ async def test_a_listing_causes_one_notification_despite_edits_new_searches_new_
     assert await driver.notices() == first
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("count", [1, 400])
 @simulated_test

@@ -32,6 +32,7 @@ def publish_levels(broker: Mosquitto, *messages: str, retain: bool = False) -> N
     )
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 async def test_no_message_is_lost_over_restarts_of_broker_and_node(tmp_path: Path) -> None:
     stored: list[BrokerMessage] = []
@@ -86,6 +87,7 @@ async def publish_reading(broker: Mosquitto, topic: str) -> None:
     await trio.to_thread.run_sync(send)
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 async def test_a_broker_queues_nothing_for_a_removed_source(tmp_path: Path) -> None:
     sources, heard = make_sources()
@@ -104,6 +106,7 @@ async def test_a_broker_queues_nothing_for_a_removed_source(tmp_path: Path) -> N
     assert heard() == {"first", "third"}
 
 
+@pytest.mark.long
 @pytest.mark.e2e
 async def test_two_topics_of_one_broker_are_subscribed_concurrently(tmp_path: Path) -> None:
     sources, heard = make_sources()
@@ -145,6 +148,7 @@ def test_the_topic_filter_is_read_from_the_broker_url(topic: str) -> None:
     assert source.topic == (topic or "#")
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "packet",

@@ -64,6 +64,7 @@ def test_every_shipped_scenario_is_in_the_documentation() -> None:
     assert [name for name in (*SHIPPED, *KEYS) if f"\n| `{name}` " not in text] == []
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_simulation_results_depend_on_the_seed_and_not_on_the_machines_speed(monkeypatch) -> None:
     rough = msgspec.structs.replace(

@@ -10,7 +10,7 @@ from tests.node.web.browsers import Browser, publish_listing, wait_for_listing
 
 from passby.node.lab.demo.local_cluster import wait_for
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 HOUR_MS = 3_600_000
 

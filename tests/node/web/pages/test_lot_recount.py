@@ -51,6 +51,7 @@ def _forge_signed_stock(ledger: sqlite3.Connection) -> None:
     ledger.execute("UPDATE entries SET raw = ?, id8 = ? WHERE place = ?", (forged, found, place))
 
 
+@pytest.mark.long
 def test_a_recount_verifies_the_stock_and_detects_a_tampered_ledger(
     browser_pair: tuple[Browser, Browser],
 ) -> None:

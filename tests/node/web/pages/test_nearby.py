@@ -11,7 +11,7 @@ from tests.node.web.browsers import Browser, page_text
 from passby.node.cli import run
 from passby.node.web.http_base import SHOWN_NEAR
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 def test_the_alert_form_recognises_a_commute_in_the_search_text_and_omits_it_from_the_title(

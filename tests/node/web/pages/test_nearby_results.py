@@ -12,6 +12,7 @@ from passby.geo.cells import centre_of, parse_cell
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.long
 def test_the_map_widens_to_fit_the_results_or_counts_those_outside(
     browser_pair: tuple[Browser, Browser],
 ) -> None:

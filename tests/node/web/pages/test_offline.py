@@ -15,7 +15,7 @@ from passby.node.api.terms_snapshot import seen_in_lot
 from passby.node.clock import machine_clock
 from passby.node.lab.demo.local_cluster import wait_for
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 
 
 def _copy(browser: Browser) -> Any:

@@ -10,6 +10,7 @@ from tests.node.web.browsers import Browser
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("scope", ["look", "door", "whole"])
 def test_signing_out_ends_only_this_session(
     browser_pair: tuple[Browser, Browser], scope: str

@@ -9,6 +9,7 @@ from tests.node.web.pages.test_trade import _agreed
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("form", "remaining"), [({}, 1), ({"pause": "1"}, 0)])
 def test_cancelling_a_trade_pauses_its_listing_only_if_the_checkbox_is_ticked(
     browser_pair: tuple[Browser, Browser], form: dict[str, str], remaining: int

@@ -11,7 +11,7 @@ from passby.node.cli.framework import Session
 from passby.node.lab.demo.local_cluster import wait_for
 from passby.protocol.errors import LocalError
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 NOTE = "Bo already has a reservation with you"
 
 

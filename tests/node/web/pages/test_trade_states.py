@@ -149,6 +149,7 @@ def _all_rows(browser: Browser) -> str:
     return "".join(pages)
 
 
+@pytest.mark.long
 def test_every_trade_has_a_conversation_with_a_message_box(
     browser_pair: tuple[Browser, Browser], trades: dict[str, str]
 ) -> None:
@@ -168,6 +169,7 @@ def test_every_trade_has_a_conversation_with_a_message_box(
     wait_for("the message", lambda: "Schade" in anna.read(f"/trade/{trades['Besen']}"))
 
 
+@pytest.mark.long
 def test_every_trade_state_has_a_status_label_even_in_json_from_an_older_node(
     browser_pair: tuple[Browser, Browser], trades: dict[str, str]
 ) -> None:
@@ -177,6 +179,7 @@ def test_every_trade_state_has_a_status_label_even_in_json_from_an_older_node(
         assert trade_view(shown | {"state": state}, shown["at_ms"], ZoneInfo("UTC")).status
 
 
+@pytest.mark.long
 def test_my_trades_are_filtered_and_paged(
     browser_pair: tuple[Browser, Browser], trades: dict[str, str]
 ) -> None:
@@ -212,6 +215,7 @@ def _new_trade(anna: Browser, bo: Browser, item: str, steps: str, **terms: Any) 
     return trade_id
 
 
+@pytest.mark.long
 def test_a_request_that_is_accepted_at_a_lower_price_leads_to_the_new_trade(
     browser_pair: tuple[Browser, Browser],
 ) -> None:
@@ -226,6 +230,7 @@ def test_a_request_that_is_accepted_at_a_lower_price_leads_to_the_new_trade(
     assert first not in _all_rows(bo)
 
 
+@pytest.mark.long
 def test_an_issue_puts_the_payment_on_hold_and_an_accepted_return_shows_a_return_code(
     browser_pair: tuple[Browser, Browser],
 ) -> None:
@@ -242,6 +247,7 @@ def test_an_issue_puts_the_payment_on_hold_and_an_accepted_return_shows_a_return
     _assert_claims(bo, trade_id, "progress address return review")
 
 
+@pytest.mark.long
 def test_a_collected_gift_shows_no_pickup_details(browser_pair: tuple[Browser, Browser]) -> None:
     anna, bo = browser_pair
     free = {"minor": 0, "per_amount": 1, "currency": "EUR"}
@@ -250,6 +256,7 @@ def test_a_collected_gift_shows_no_pickup_details(browser_pair: tuple[Browser, B
         _assert_claims(browser, trade_id, "progress collected cancel")
 
 
+@pytest.mark.long
 def test_a_deposit_is_among_the_terms_of_a_loan(browser_pair: tuple[Browser, Browser]) -> None:
     trade_id = _new_trade(*browser_pair, "Bohrer", "accept", lent_s=86_400, deposit_minor=2000)
     for browser in browser_pair:
@@ -257,6 +264,7 @@ def test_a_deposit_is_among_the_terms_of_a_loan(browser_pair: tuple[Browser, Bro
         assert "deposit" in _claims(browser, trade_id)
 
 
+@pytest.mark.long
 def test_an_accepted_trade_shows_as_awaiting_confirmation_while_the_buyer_is_offline(
     browser_pair: tuple[Browser, Browser], trades: dict[str, str]
 ) -> None:

@@ -8,7 +8,7 @@ from tests.node.web.pages.test_messages_deletion import chats
 
 from passby.node.lab.demo.local_cluster import wait_for
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.long]
 PRICE = {"minor": 3000, "per_amount": 1, "currency": "EUR"}
 
 

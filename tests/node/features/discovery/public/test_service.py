@@ -50,6 +50,7 @@ async def skip(clock, seconds: int) -> None:
         await trio.sleep(5)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("cell", [HOME, ring(TOPIC, 1)[-1]], ids=["same cell", "next cell"])
 async def test_two_nodes_find_each_other_in_a_large_dht_with_dead_servers(cell, autojump_clock):
@@ -76,6 +77,7 @@ async def test_nodes_that_start_together_connect_before_searching_all_adjacent_c
         assert len(ann.keys(Message.GET_PROVIDERS)) < len(topics_around(HOME))
 
 
+@pytest.mark.long
 @pytest.mark.slow
 async def test_a_node_that_has_been_alone_for_three_days_is_found_at_once_by_a_new_node(
     autojump_clock,

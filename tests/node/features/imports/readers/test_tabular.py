@@ -132,6 +132,7 @@ def test_random_rows_give_listings_or_bad_rows(tmp_path: Path, row: bytes) -> No
             assert decode_payload(encode_payload(payload), type(payload)) == payload
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not PRODUCTS.exists(), reason="../shared/data/products.csv is not here")
 @pytest.mark.system
 def test_ten_thousand_real_products_all_become_listings() -> None:
