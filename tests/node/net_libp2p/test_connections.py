@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 import trio
+import trio.testing
 from tests.node.net_libp2p.stock_peer import StockPeer, passby_node
 from tests.node.networks import echo, eventually
 
@@ -124,6 +125,7 @@ async def test_a_new_public_address_is_sent_by_identify_push_unless_hidden_from_
     async with ann.run(), stock.run(), server.run():
         assert (await identify.query(await stock.dial(ann))).listen_addresses == ()
         await ann._links.all[stock.peer_id].classified.wait()
+        await trio.testing.wait_all_tasks_blocked()  # the review that follows a new connection
         ann.public_addresses = lambda: [f"/ip4/192.0.2.7/tcp/4411/p2p/{ann.peer_id}"]
         await eventually(lambda: stock.accepted)
         pushed = await identify.read_info(stock.accepted[0])
