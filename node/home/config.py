@@ -72,6 +72,7 @@ _NTFY_AUTH: Final = r"^([!-9;-~]+|[^:\x00-\x1f\x7f]*:[^\x00-\x1f\x7f]+)\Z"
 _HTTPS: Final = r"^https://[a-z0-9.-]+(:\d{1,5})?\Z"
 _DOMAIN: Final = r"^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z][a-z0-9-]{0,61}[a-z0-9]\Z"
 _EMAIL: Final = r"^[\w.+'-]+@[\w-]+(\.[\w-]+)+\Z"
+_TIME_ZONE: Final = r"^[A-Za-z0-9_+-]+(/[A-Za-z0-9_+-]+){0,2}\Z"
 _AcmeDirectory = Annotated[str, Meta(max_length=500, pattern=r"^https://[\w.:\[\]-]+(/[!-~]*)?\Z")]
 _INVITATION_PAGE: Final = re.compile(r"^https?://[^#\s]+#(?=passby://join/)")
 """Matches the web address in front of an invite, which is left out of the settings."""
@@ -105,6 +106,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     witness: bool = True
     radius_m: Annotated[int, Meta(ge=0, le=20_000_000)] = DEFAULT_RADIUS_M
     country: Annotated[str, Meta(pattern=r"^[A-Z]{2}\Z")] | None = None
+    time_zone: Annotated[str, Meta(max_length=64, pattern=_TIME_ZONE)] | None = None
     currency: Annotated[str, Meta(pattern=r"^[A-Z]{3}\Z")] = "EUR"
     measure: Annotated[str, Meta(pattern=r"^(us|imperial)\Z")] | None = None
     crowd: Annotated[int, Meta(ge=1, le=100)] = 1
@@ -167,6 +169,7 @@ AT_ONCE: Final = frozenset(
         *("notify", "notify_command", "notify_quiet", "fits_alerts", "public_addresses"),
         *("map_tiles", "tile_server", "tile_attribution", "tile_contact", "stock_folder"),
         *("public_discovery", "discovery_servers", "ntfy", "ntfy_auth", "ntfy_details"),
+        "time_zone",
     }
 )
 """The settings that a running node applies without a restart."""
@@ -316,7 +319,19 @@ def _convert(fields: dict[str, Any], where: str) -> Config:
             _("{where}: the IBAN in pay_to has invalid check digits.", where=where),
             _("Check the IBAN against your bank card and correct it in {where}.", where=where),
         )
+    if config.time_zone is not None and not _is_time_zone(config.time_zone):
+        raise ConfigError(
+            _("{where}: {value} is invalid", where=where, value="time_zone")
+            + f" ({config.time_zone!r}).",
+            _("`{key}` must be {allowed}.", key="time_zone", allowed=_allowed_values("time_zone")),
+        )
     return msgspec.structs.replace(config, name=name)
+
+
+def _is_time_zone(name: str) -> bool:
+    from passby.node.home._time_zones.names import is_known
+
+    return is_known(name)
 
 
 def _is_home_cell(text: str) -> bool:

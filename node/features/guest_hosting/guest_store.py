@@ -396,6 +396,7 @@ def _digest(key: str) -> str:
 _CHOSEN: Final = (
     *("name", "cell", "place", "pay_to", "language", "currency", "measure", "notify_quiet"),
     "country",
+    "time_zone",
     *(
         "radius_m",
         "crowd",

@@ -1,0 +1,1 @@
+"""The time zone setting of an account."""
