@@ -54,6 +54,7 @@ Kind = Literal[
     "refill",
     "review",
     "hosting",
+    "account",
 ]
 """Machine-readable category of a notification.
 
@@ -78,9 +79,11 @@ Kind = Literal[
 - refill: a maker offers a refill subscription, or a refill is due.
 - review: a trading partner has reviewed the user.
 - hosting: guest hosting needs attention, as after a failed certificate renewal.
+- account: a browser has signed in, or a way to sign in has changed.
 """
 
 _SUMMARY_TEXTS: Final[dict[str, tuple[str, str]]] = {
+    "account": ("{number} security notification.", "{number} security notifications."),
     "reminder": ("{number} reminder.", "{number} reminders."),
     "recall": ("{number} recall affects your items.", "{number} recalls affect your items."),
     "ask": ("{number} request for your items.", "{number} requests for your items."),
@@ -209,7 +212,8 @@ class NoticeFields(TypedDict):
             product recall. `maker`: another notice or reply from a manufacturer. `rule`: an
             automation rule acted. `flag`: an offer was reported. `mailbox`: your mailbox changed.
             `hint`: a recommended offer. `reminder`: a reminder is due. `review`: someone reviewed
-            you. `hosting`: guest hosting needs your attention.
+            you. `hosting`: guest hosting needs your attention. `account`: a browser signed in, or a
+            way to sign in changed.
         text: The notification's text.
         who: The person that the notification is about, or null.
         lot, trade, thing: The ids of the related listing, trade and inventory item, or null.
