@@ -72,6 +72,10 @@ _NTFY_AUTH: Final = r"^([!-9;-~]+|[^:\x00-\x1f\x7f]*:[^\x00-\x1f\x7f]+)\Z"
 _HTTPS: Final = r"^https://[a-z0-9.-]+(:\d{1,5})?\Z"
 _DOMAIN: Final = r"^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z][a-z0-9-]{0,61}[a-z0-9]\Z"
 _EMAIL: Final = r"^[\w.+'-]+@[\w-]+(\.[\w-]+)+\Z"
+_SMTP_SERVER: Final = (
+    r"^smtps?://([A-Za-z0-9._+%@=-]+@)?[A-Za-z0-9-]{1,63}(\.[A-Za-z0-9-]{1,63})*(:[0-9]{1,5})?\Z"
+)
+"""Matches a URL with an optional user name, but without a password."""
 _TIME_ZONE: Final = r"^[A-Za-z0-9_+-]+(/[A-Za-z0-9_+-]+){0,2}\Z"
 _AcmeDirectory = Annotated[str, Meta(max_length=500, pattern=r"^https://[\w.:\[\]-]+(/[!-~]*)?\Z")]
 _INVITATION_PAGE: Final = re.compile(r"^https?://[^#\s]+#(?=passby://join/)")
@@ -154,6 +158,10 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     ) = None
     ntfy_auth: Annotated[str, Meta(max_length=500, pattern=_NTFY_AUTH)] | None = None
     ntfy_details: bool = True
+    smtp_server: Annotated[str, Meta(max_length=500, pattern=_SMTP_SERVER)] | None = None
+    smtp_from: Annotated[str, Meta(max_length=254, pattern=_EMAIL)] | None = None
+    smtp_password: Annotated[str, Meta(max_length=500, pattern=r"^[^\x00-\x1f]+\Z")] | None = None
+    smtp_ca_file: Annotated[str, Meta(max_length=500, pattern=r"^/[^\x00]+\Z")] | None = None
     offers_max: Annotated[int, Meta(ge=0, le=1_000_000)] = 0
     metrics: Annotated[str, Meta(pattern=r"^(off|\d{1,3}(\.\d{1,3}){3}:\d{1,5})\Z")] = "off"
     log_level: Annotated[str, Meta(pattern=r"^(debug|info|warning|error)\Z")] = "info"
@@ -169,13 +177,14 @@ AT_ONCE: Final = frozenset(
         *("notify", "notify_command", "notify_quiet", "fits_alerts", "public_addresses"),
         *("map_tiles", "tile_server", "tile_attribution", "tile_contact", "stock_folder"),
         *("public_discovery", "discovery_servers", "ntfy", "ntfy_auth", "ntfy_details"),
+        *("smtp_server", "smtp_from", "smtp_password", "smtp_ca_file"),
         "time_zone",
     }
 )
 """The settings that a running node applies without a restart."""
-_CREDENTIALS: Final = frozenset({"ntfy_auth"})
+_CREDENTIALS: Final = frozenset({"ntfy_auth", "smtp_password"})
 """The settings whose values are never displayed."""
-_NEVER_QUOTED: Final = _CREDENTIALS | {"ntfy"}
+_NEVER_QUOTED: Final = _CREDENTIALS | {"ntfy", "smtp_server"}
 """The settings whose invalid values are left out of error messages. A URL may hold a password."""
 _MASK: Final = "********"
 
@@ -438,6 +447,8 @@ def with_value(text: str, key: str, typed: str) -> str:
         raise _invalid_value(key, typed)
     if key in _CREDENTIALS and typed == _MASK:
         return text  # a client has sent back the value that it was shown
+    if key == "smtp_server":
+        return _with_smtp_server(text, typed)
     return _with_ntfy_topic(text, typed) if key == "ntfy" else _with_value(text, key, typed)
 
 
@@ -465,6 +476,16 @@ def _with_ntfy_topic(text: str, typed: str) -> str:
         check_topic(new_url)
     if auth or (old.ntfy_auth and old.ntfy and server_of(old.ntfy) != server_of(url)):
         return _with_value(edited, "ntfy_auth", auth or "none")
+    return edited
+
+
+def _with_smtp_server(text: str, typed: str) -> str:
+    """Set `smtp_server`. A change of host clears the password, which belongs to the old host."""
+    from urllib.parse import urlsplit
+
+    edited, old = _with_value(text, "smtp_server", typed), parse(text, strict=False).smtp_server
+    if old and urlsplit(old).hostname != urlsplit(typed).hostname:
+        return _with_value(edited, "smtp_password", "none")
     return edited
 
 

@@ -37,7 +37,7 @@ _INVITE_PREFIX: Final = "passby://join/"
 """Prefix of invite links, which are left out of the export because they grant access."""
 _OMITTED_TRADE_FIELDS: Final = ("code", "return_code", "your_turn", "waiting_for", "witnesses")
 """Fields of a trade that are not exported, because they are secret or only valid right now."""
-_SECRET_SETTINGS: Final = ("ntfy", "ntfy_auth", "notify_command", "tile_server")
+_SECRET_SETTINGS: Final = ("ntfy", "ntfy_auth", "notify_command", "tile_server", "smtp_password")
 """Settings whose values are not exported.
 
 Anyone who knows the ntfy topic can read its notifications, and a command may contain a password.

@@ -442,6 +442,11 @@ _FIXED_SETTINGS: Final[dict[str, Any]] = {
     "ntfy": None,
     "ntfy_auth": None,
     "ntfy_details": True,
+    # Unused: a guest's email is sent with the host's settings, which are never copied.
+    "smtp_server": None,
+    "smtp_from": None,
+    "smtp_password": None,
+    "smtp_ca_file": None,
     "metrics": "off",
     "guests": "off",
     "guests_link": None,

@@ -221,6 +221,23 @@ _DECLARED: Final = (
         may_roll_back=False,
         after_restore="Turn push notifications on again on your phones.",
     ),
+    # Not backed up: a guest could edit a backup to claim an address without confirming it.
+    Collection(
+        "email",
+        "your email address",
+        _one("features._email.state:Account"),
+        scope=Scope.DEVICE,
+        may_roll_back=False,
+        after_restore="To get email from passby, add your address again in Settings.",
+        if_lost="To get email from passby, add your address again in Settings.",
+    ),
+    Collection(
+        "email-queue",
+        "the notifications that are waiting to be emailed",
+        _one("features._email.state:Queue"),
+        scope=Scope.DEVICE,
+        may_roll_back=False,
+    ),
     Collection(
         "position_tokens",
         "the tokens that your phones use to report their position",
@@ -320,6 +337,18 @@ _DECLARED: Final = (
         "certificate-orders",
         "the failed attempts to get a certificate for your guests' domain",
         _one("features.guest_hosting._order_backoff:OrderBackoff"),
+        scope=Scope.CACHE,
+    ),
+    Collection(
+        "smtp-failure",
+        "the last failure to send an email",
+        _one("features._email.failures:Failure"),
+        scope=Scope.CACHE,
+    ),
+    Collection(
+        "smtp-quota",
+        "the times at which confirmation emails were sent",
+        _many("features._email.quota:SentCode"),
         scope=Scope.CACHE,
     ),
     Collection(
