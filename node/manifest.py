@@ -74,6 +74,7 @@ Slot = Literal[
     "phone",
     "photo",
     "routes",
+    "saved-times",
     "service-worker",
     "settings",
     "soon",

@@ -15,7 +15,7 @@ import signal
 import sys
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import aclosing, suppress
-from datetime import UTC, datetime
+from datetime import datetime
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote
@@ -25,6 +25,7 @@ import trio
 from passby.node import _wakeups
 from passby.node.home.config import Config
 from passby.node.notifications.notice_store import Notice, NoticeStore, notification_payload
+from passby.node.parsing import times as _times
 from passby.node.parsing.json_value import Json
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
@@ -227,7 +228,7 @@ class Notifier:
 
 
 def _local_time(at_ms: int) -> datetime:
-    return datetime.fromtimestamp(at_ms / 1000, UTC).astimezone()
+    return datetime.fromtimestamp(at_ms / 1000, _times.local_zone())
 
 
 def _quiet_end_ms(now_ms: int, hours: str | None) -> int | None:

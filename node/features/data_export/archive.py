@@ -18,10 +18,10 @@ import os
 import re
 import shutil
 import tempfile
-import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from datetime import datetime
 from pathlib import Path
 from types import TracebackType
 from typing import IO, Any, Final, Self
@@ -112,7 +112,7 @@ def _add_photos(session: Session, tables: Path, route: str, pictures: Iterable[s
 
 def _export_path(session: Session, target: Path | None) -> Path:
     """Return the path to export to, asking before it writes into the working directory."""
-    name = time.strftime("passby-%Y-%m-%d")
+    name = f"passby-{datetime.now(local_zone()):%Y-%m-%d}"
     if target is None:
         candidates = (
             session.path / f"{name}{suffix}" for suffix in ("", *(f"-{n}" for n in range(2, 100)))
