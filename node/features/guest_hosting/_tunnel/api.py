@@ -305,7 +305,7 @@ class TunnelFrontFeature(NodeFeature):
         """Start or stop offering tunnels. Every subdomain must resolve to this computer.
 
         Args:
-            on: True to offer tunnels to your web of trust and to the people whom you approve.
+            on: True to offer tunnels to the people whom you have vouched for or approve.
 
         Raises:
             RefusedError: the node does not manage a domain for guests.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -10,8 +11,10 @@ from typing import Final
 
 import msgspec
 import trio
+from msgspec.structs import replace
 
 from passby.node import _wakeups
+from passby.node._community import Community
 from passby.node.features.guest_hosting._tunnel import handover, wire
 from passby.node.features.guest_hosting._tunnel.pool import Pool, Slot
 from passby.node.features.guest_hosting._tunnel.wire import Response, Status
@@ -21,9 +24,10 @@ from passby.node.network.limits import ASK_WITHIN_S, STREAM_STALL_S
 from passby.node.network.rpc import ask, read_framed
 from passby.node.network.token_bucket import Buckets
 from passby.node.participant import Participant
-from passby.protocol.errors import Code, RemoteError
+from passby.protocol.errors import Code, LocalError, RemoteError
 from passby.protocol.keys import Certificate
 
+log = logging.getLogger(__name__)
 CONNECTIONS_MAX: Final = 24
 """Connections per member, enough for four browsers. With relay circuits and challenges, they must
 stay below `STREAMS_PER_PEER_MAX`."""
@@ -38,6 +42,8 @@ MEMBERS_MAX: Final = 64
 """Open tunnels. Their peers are never evicted, so this must stay below `INBOUND_MAX`."""
 _WAITING_MAX: Final = 32
 """Registrations that are not open, which anyone can make."""
+_CLAIM_WITHIN_MS: Final = 30 * 24 * 3_600_000
+"""Time after an upgrade in which members must connect to keep their address. See `Legacy`."""
 _CHUNK_BYTES: Final = 32 * 1024
 _BROKEN: Final = (RemoteError, OSError, trio.BrokenResourceError, trio.ClosedResourceError)
 
@@ -50,11 +56,29 @@ class Decision(msgspec.Struct, frozen=True):
     is_approved: bool
 
 
+class Legacy(msgspec.Struct, frozen=True):
+    """The members of an earlier release, which admitted the whole web of trust without a record.
+
+    Attributes:
+        devices: the web of trust at the upgrade, any of whom may have had an address.
+        until_ms: the time until which those devices can claim it, by registering.
+        roots: the people who have done so. They keep it while they are in the web of trust.
+    """
+
+    devices: frozenset[bytes] = frozenset()
+    until_ms: int = 0
+    roots: frozenset[bytes] = frozenset()
+
+
 class Policy(msgspec.Struct, frozen=True):
-    """Whether the operator offers tunnels, and their decisions about individual people."""
+    """Whether the operator offers tunnels, and their decisions about individual people.
+
+    A stored policy without `legacy` was written by an earlier release.
+    """
 
     is_on: bool = False
     decisions: tuple[Decision, ...] = ()
+    legacy: Legacy | None = None
 
 
 @dataclass(eq=False)
@@ -90,17 +114,39 @@ class Front:
         self._network.handle(wire.REGISTER_PROTOCOL, self._serve)
 
     def _on_heads(self, authors: Iterable[bytes]) -> None:
-        """A member's chain names their root key, which may arrive after their registration."""
+        """Review on a new vouch, or when the chain that names a member's root key arrives."""
         devices = {member.certificate.device for member in self.registrations.values()}
-        if devices and not devices.isdisjoint(authors):
+        if devices and not (devices | self._node.web_of_trust.own).isdisjoint(authors):
             self._wakeup.set()
 
     async def run(self) -> None:
         """Forward the connections that the gateway hands over, until cancelled."""
+        self._upgrade_policy()
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._review_on_changes)
             await handover.receive(self._home, self._forward)
             nursery.cancel_scope.cancel()
+
+    def _upgrade_policy(self) -> None:
+        node, policy = self._node, self.policy.read()
+        if policy.is_on and policy.legacy is None:
+            devices = frozenset((*node.web_of_trust.members(), *node.following.authors()))
+            self.change(replace(policy, legacy=Legacy(devices, node.clock() + _CLAIM_WITHIN_MS)))
+
+    def _claim_legacy_address(self, certificate: Certificate) -> None:
+        policy = self.policy.read()
+        legacy = policy.legacy or Legacy()
+        if self._is_legacy(certificate) and certificate.root not in legacy.roots:
+            legacy = replace(legacy, roots=legacy.roots | {certificate.root})
+            try:
+                self.policy.write(replace(policy, legacy=legacy))
+            except LocalError as error:  # the next registration tries again
+                log.warning("could not record a member's address: %s", error)
+
+    def _is_legacy(self, certificate: Certificate) -> bool:
+        legacy = self.policy.read().legacy or Legacy()
+        may_claim = certificate.device in legacy.devices and self._node.clock() < legacy.until_ms
+        return may_claim or certificate.root in legacy.roots
 
     async def _review_on_changes(self) -> None:
         while True:
@@ -109,7 +155,7 @@ class Front:
 
     def change(self, policy: Policy) -> None:
         """Store a new policy, and end the registrations whose status it changes."""
-        self.policy.write(policy)
+        self.policy.write(replace(policy, legacy=policy.legacy or Legacy()))
         self._end_outdated()
 
     def _end_outdated(self) -> None:
@@ -139,12 +185,20 @@ class Front:
         return Status.OPEN if open_count < MEMBERS_MAX else Status.REFUSED
 
     def _is_trusted(self, certificate: Certificate) -> bool:
-        """Trust extends only to a device's root in the ledger, since any root can certify it."""
-        node, device = self._node, certificate.device
-        return (
-            node.web_of_trust.has(device)
-            and node.chains.reader.person_of(device) == certificate.root
-        )
+        """Return whether a device gets an address without the operator's approval.
+
+        A subdomain can prompt for the guests' passkeys, so the web of trust is not enough: with
+        open sign-up, anyone can become a guest and vouch for their own node.
+        """
+        node, device, trust = self._node, certificate.device, self._node.web_of_trust
+        # Trust extends only to a device's root in the ledger, since any root can certify it.
+        if not trust.has(device) or node.chains.reader.person_of(device) != certificate.root:
+            return False
+        community = node.part(Community)
+        guests = (community.guests(), community.partner_guests, community.removed_guests())
+        if any(device in group for group in guests):  # the vouch for them is automatic
+            return False
+        return device in trust.own or self._is_legacy(certificate) or device in trust.vouched_for()
 
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S) as timeout:
@@ -178,6 +232,7 @@ class Front:
         self.registrations[registration.peer] = registration
         if registration.status is Status.OPEN:
             self._network.gate.tunnel_peers.add(registration.peer)
+            self._claim_legacy_address(registration.certificate)
         elif registration.status is Status.PENDING:
             self.on_pending()
         waiting = [r for r in self.registrations.values() if r.status is not Status.OPEN]

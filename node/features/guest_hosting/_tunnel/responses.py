@@ -64,7 +64,7 @@ class TunnelMember(TypedDict):
     Attributes:
         id: The first label of their host name, which they can see too.
         name: Their display name, which they chose themselves.
-        state: `approved` is also the default for your web of trust.
+        state: `approved` is also the default for people whom you have vouched for yourself.
         connected: True if their tunnel is open now.
     """
 
