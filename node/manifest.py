@@ -105,6 +105,7 @@ CommandHook = Literal[
     "resume",
     "saved_routes",
     "searches",
+    "setting_warnings",
     "totals",
 ]
 """The points at which a feature can add to the work or output of another command."""

@@ -118,10 +118,19 @@ class HttpsServer(_Server):
         super().__init__(app, config)
         self._tls = tls
 
-    async def serve(self, stream: trio.abc.Stream, endpoints: Endpoints, head: bytes = b"") -> None:
-        """Serve a connection until it ends, and close it. `head` is what was read from it."""
+    async def serve(
+        self,
+        stream: trio.abc.Stream,
+        endpoints: Endpoints,
+        head: bytes = b"",
+        tls: ssl.SSLContext | None = None,
+    ) -> None:
+        """Serve a connection until it ends, and close it.
+
+        `head` is what was read from it, and `tls` replaces the site's own context.
+        """
         try:
-            await self.run(_secured(_Transport(stream, head, endpoints), self._tls))
+            await self.run(_secured(_Transport(stream, head, endpoints), tls or self._tls))
         finally:
             await trio.aclose_forcefully(stream)
 

@@ -24,13 +24,16 @@ def test_a_guest_moves_to_another_host_by_recovery_phrase_and_the_old_host_links
             until(lambda host=host: host.is_answered(host.origin))
             host.link = host.post("/v1/street/link", {"addresses": ["127.0.0.1"]})["link"]
         words = move_in(page, elm.command("add", "Ina", "--anyway")["link"])
-        expect(page.get_by_text(WARNING)).to_be_visible()
+        for path, count in (("/", 0), ("/node?whole", 0), ("/notifications", 1), ("/", 0)):
+            go(page, path)
+            expect(page.get_by_text(WARNING)).to_have_count(count)
         offer(page, "Rain barrel")
 
         elm.post("/v1/street/nodes", {"link": oak.link})
         oak.post("/v1/street/nodes", {"link": elm.link})
         until(lambda: not elm.get("/v1/hosting")["at_risk"])
         go(page, "/")
+        go(page, "/notifications")
         expect(page.get_by_text(WARNING)).to_be_hidden()
         until(lambda: page.evaluate(KNOWS_THE_WAY))
 

@@ -1,7 +1,7 @@
 """The task that obtains the certificate of the operator's domain, renews it and checks the result.
 
 It runs in the operator's node. The gateway is another process, and picks up a new certificate file
-with its next connection.
+with its next connection. The certificates of former domains are renewed too.
 """
 
 from __future__ import annotations
@@ -10,31 +10,26 @@ import logging
 import ssl
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from datetime import UTC, datetime, timedelta
+from datetime import datetime
 from pathlib import Path
 from typing import Final
 
 import trio
 
-from passby.node.features.guest_hosting import _dns_diagnosis, _order_backoff, https_diagnosis
-from passby.node.features.guest_hosting.acme_order import (
-    OrderError,
-    _suggested_renewal,
-    order_certificate,
-)
+from passby.node.features.guest_hosting import _dns_diagnosis, https_diagnosis
+from passby.node.features.guest_hosting._certificates import orders as _orders
+from passby.node.features.guest_hosting._domain_change import history as _history
 from passby.node.features.guest_hosting.challenge_server import challenge_server
 from passby.node.features.guest_hosting.https_diagnosis import Finding
 from passby.node.features.guest_hosting.public_ports import HTTPS_PORT, LocalPorts, listen_on
-from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.config import Config
 from passby.node.home.guest_address import Validity, certificate_path, validity_of
 from passby.node.network.subnets import Address
-from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
 
 log = logging.getLogger(__name__)
-_ASK_AUTHORITY_EVERY: Final = timedelta(hours=12)
-"""Interval between requests for a suggested renewal time, as Let's Encrypt recommends."""
+_FORMER_FAILURES_MAX: Final = 120
+"""Consecutive failed orders, about a month's, after which a former domain counts as given up."""
 _CHECK_EVERY_S: Final = 300
 """Seconds between checks of the expiry date and of port 443. They don't contact the authority."""
 _PROBE_TIMEOUT_S: Final = 5
@@ -54,19 +49,15 @@ class CertificateRenewal:
 
     def __init__(self, home: Path, config: Config) -> None:
         assert config.guests_domain is not None
-        self._home, self._config, self._domain = home, config, config.guests_domain
+        self._domain = config.guests_domain
         self._path = certificate_path(home, config)
         self._ports = LocalPorts.of(config.guests)
         self._responses: dict[str, str] = {}
-        self._backoff_file = PrivateFile(
-            home / "certificate-orders.json",
-            _order_backoff.OrderBackoff,
-            _order_backoff.OrderBackoff(),
-        )
-        self._backoff = self._backoff_file.read().under(config)
-        self._is_requested = False
-        self._asked_at: datetime | None = None
-        self._suggested: datetime | None = None
+        self._orders = _orders.Orders(home, config, home / "certificate-orders.json")
+        self._former = {
+            name: _orders.Orders(home, order, certificate_path(home, order).with_suffix(".json"))
+            for name, order in _history.AddressHistory(home).former_domains(config).items()
+        }
         self._order_findings: list[Finding] = []
         self._wake = trio.Event()
         self.ask_member: Callable[[str, str], Awaitable[str | None]] | None = None
@@ -102,7 +93,8 @@ class CertificateRenewal:
         """Check again now. This orders a certificate only if one is due and allowed."""
         if not self.is_busy:
             self.is_busy, self.retry_at = True, None
-            self._is_requested = True
+            for orders in (self._orders, *self._former.values()):
+                orders.is_requested = True
             self._wake.set()
 
     async def run(self) -> None:
@@ -111,26 +103,35 @@ class CertificateRenewal:
             self._wake = trio.Event()
             # Bind again in each round, because port 80 may have become available.
             async with challenge_server(
-                self._domain, self._ports, self._responses, self.ask_member
+                self._domain, self._ports, self._responses, self._answer_other_host
             ) as bind_errors:
                 await self._order_if_due(bind_errors)
                 self.findings = [*self._order_findings, *await self._check_https()]
                 self.is_busy = self._wake.is_set()
                 self._report_outage()
+                await self._renew_former()
                 with trio.move_on_after(_CHECK_EVERY_S):
                     await self._wake.wait()
 
+    async def _answer_other_host(self, host: str, path: str) -> str | None:
+        if former := self._former.get(host):
+            # Without a certificate, plain HTTP had better redirect to the current domain.
+            return "" if former.has_valid_certificate() else None
+        return await self.ask_member(host, path) if self.ask_member else None
+
+    async def _renew_former(self) -> None:
+        for orders in self._former.values():
+            is_wanted = orders.is_requested or orders.backoff.failures < _FORMER_FAILURES_MAX
+            if is_wanted and await orders.is_due():
+                await orders.order_if_allowed(self._responses)
+
     async def _order_if_due(self, bind_errors: dict[int, OSError]) -> None:
-        if not await self._is_due():
+        if not await self._orders.is_due():
             self._order_findings, self.retry_at = [], None
             return
-        if not self._backoff.next_attempt(datetime.now(UTC), is_requested=self._is_requested):
-            await self._order()
-        # A request that came too early for the authority's limits stays pending.
-        self.retry_at = self._backoff.next_attempt(
-            datetime.now(UTC), is_requested=self._is_requested
-        )
-        if (error := self._backoff.error()) is None:
+        await self._orders.order_if_allowed(self._responses)
+        self.retry_at = self._orders.next_attempt()
+        if (error := self._orders.backoff.error()) is None:
             self._order_findings = []
             return
         addresses = await _resolve(self._domain)
@@ -139,37 +140,6 @@ class CertificateRenewal:
         )
         if self._order_findings[0].kind == "port_80":
             self._order_findings[:0] = self._outdated_dns(addresses)
-
-    async def _is_due(self) -> bool:
-        """Return whether to order a certificate. The authority can bring a renewal forward."""
-        now, validity = datetime.now(UTC), self.validity()
-        if validity is None or now >= validity.renews:
-            return True
-        if self._asked_at is None or abs(now - self._asked_at) >= _ASK_AUTHORITY_EVERY:
-            self._asked_at = now
-            suggested = await trio.to_thread.run_sync(
-                _suggested_renewal, self._home, self._config, abandon_on_cancel=True
-            )
-            self._suggested = suggested or self._suggested
-        return self._suggested is not None and now >= self._suggested
-
-    async def _order(self) -> None:
-        self._is_requested = False
-        try:
-            await trio.to_thread.run_sync(
-                order_certificate, self._home, self._config, self._responses, abandon_on_cancel=True
-            )
-        except OrderError as error:
-            log.warning("could not get a certificate for %s: %s", self._domain, error)
-            self._backoff = self._backoff.after(error, datetime.now(UTC))
-        else:
-            log.info("got a certificate for %s", self._domain)
-            self._backoff = _order_backoff.OrderBackoff().under(self._config)
-            self._asked_at, self._suggested = datetime.now(UTC), None
-        try:
-            self._backoff_file.write(self._backoff)
-        except LocalError as error:
-            log.warning("could not save the time of the next certificate order: %s", error)
 
     def _outdated_dns(self, addresses: list[str]) -> list[Finding]:
         return _dns_diagnosis.of_addresses(self._domain, addresses, self.observed_ip())

@@ -12,12 +12,16 @@ import click
 
 from passby.node.api import admin_endpoints
 from passby.node.cli import formatting
-from passby.node.cli.framework import CommandGroup, Session, clean
+from passby.node.cli.framework import CommandGroup, Session, agree, clean, has_yes
 from passby.node.features.autostart.commands import has_unit
 from passby.node.features.autostart.service_files import SYSTEM_HOME
 from passby.node.features.guest_hosting._tunnel import api as _tunnel_api
 from passby.node.features.guest_hosting.hosting_api import HostingFeature
-from passby.node.features.guest_hosting.hosting_settings import HostingChoices, turn_hosting_on
+from passby.node.features.guest_hosting.hosting_settings import (
+    HostingChoices,
+    _preview,
+    turn_hosting_on,
+)
 from passby.node.features.guest_hosting.responses import HostingStatus
 from passby.node.home.guest_address import managed_domain, usable_guests_origin
 from passby.node.home.shell_quoting import shell_word
@@ -27,6 +31,7 @@ from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
+    from passby.node.features.guest_hosting._domain_change.responses import AddressChange
     from passby.node.features.guest_hosting.guest_store import Guests
     from passby.node.features.guest_hosting.limits import MachineResources
 
@@ -85,6 +90,7 @@ _POLL_INTERVAL_S: Final = 0.5
     default=None,
     help="Show visitors a public board of the listings whose owners agree.",
 )
+@click.option("--yes", is_flag=True, expose_value=False, help="Do not ask for confirmation.")
 def host_on(
     session: Session,
     *,
@@ -107,14 +113,20 @@ def host_on(
     Without --domain, --link or a certificate in the settings, only browsers on this computer can
     reach the guests' web app.
     """
+    from passby.node.features.guest_hosting._domain_change.impact import address_change
+
     config = session.home.config()
     choices = HostingChoices(
         domain, agree_tos, email, acme_directory, acme_ca_file, link, port, is_open, board
     )
+    if change := address_change(session.home.path, _preview(session.home, choices)):
+        session.note("\n".join(_warning_lines(change)))
+        if session.can_ask and not has_yes():
+            agree(_("Change the address for guests?"))
     turn_hosting_on(session.home, choices)
     _restart(session)
     _wait_for_https(session)
-    status = _status(session)
+    status = _status(session) | {"address_change": change}
     session.out(status, lambda: _status_lines(session, status))
     if config.guests == "off" and has_unit(session):
         session.note(
@@ -132,6 +144,20 @@ def host_on(
             _("Could not set up HTTPS."),
             _("Try again: {command}", command=session.line("community host on")),
         )
+
+
+def _warning_lines(change: AddressChange) -> list[str]:
+    summary, *advice = change["warnings"]
+    names = clean(", ".join(change["locked_out"]))
+    return [summary, *([_("Affected guests: {names}", names=names)] if names else []), *advice]
+
+
+def _setting_warnings(session: Session) -> list[str]:
+    """Return the warning for `config set`, whose change takes effect at the node's next start."""
+    from passby.node.features.guest_hosting._domain_change.impact import address_change
+
+    change = address_change(session.home.path, session.home.config())
+    return _warning_lines(change) if change else []
 
 
 @host_command.add("off", "passby community host off")
@@ -188,6 +214,7 @@ def host_status(session: Session) -> None:
 
 def _status(session: Session) -> dict[str, Any]:
     from passby.node.features.guest_hosting import _capacity
+    from passby.node.features.guest_hosting._domain_change.switch import former_addresses
     from passby.node.features.guest_hosting._failover.files import at_risk
     from passby.node.features.guest_hosting.limits import memory_of, room_at, why_full
 
@@ -212,6 +239,7 @@ def _status(session: Session) -> dict[str, Any]:
         "full": why_full(resources),
         "https": _https_status(session),
         "at_risk": at_risk(guests),
+        "former_addresses": former_addresses(session.home.path, config),
     }
 
 
@@ -288,6 +316,16 @@ def _status_lines(session: Session, state: dict[str, Any]) -> list[str]:
             ]
         ),
         *(_https_lines(state["https"]) if state["https"] else ()),
+        *(
+            _(
+                "The former address {url} has no valid certificate. If guests still need it, check"
+                " its DNS record.",
+                url=former["url"],
+            )
+            if former["certificate_valid"] is False
+            else _("Former address: {url}", url=former["url"])
+            for former in state["former_addresses"]
+        ),
         *(_risk_lines(session, len(state["at_risk"])) or all_safe),
     ]
 
@@ -498,8 +536,9 @@ def _host_tunnels(
 ) -> None:
     """Let members reach their own nodes from a phone, through your domain.
 
-    Each member gets a subdomain, so you need a wildcard DNS record. People in your web of trust are
-    approved automatically. Without options, this lists the members and their requests.
+    Each member gets a subdomain, so you need a wildcard DNS record. People you have invited or
+    vouched for yourself are approved automatically, except guests. Without options, this lists the
+    members and their requests.
     """
     feature = _tunnel_api.TunnelFrontFeature
     if is_on is not None:

@@ -11,6 +11,7 @@ from passby.node.feature import NodeFeature, route
 from passby.node.features.guest_hosting._tunnel import api as _tunnel_api
 from passby.node.features.guest_hosting.hosting_settings import (
     HostingChoices,
+    _preview,
     local_ports,
     turn_hosting_on,
 )
@@ -56,6 +57,10 @@ class HostingFeature(NodeFeature):
 
         self._node, self._home, self._guests = node, Home(node.home), Guests(node.home)
         config = node.config()
+        if config.guests != "off":
+            from passby.node.features.guest_hosting._domain_change.switch import follow_address
+
+            follow_address(node)
         self._started_with = _hosting_settings(config)
         self._renewal: CertificateRenewal | None = None
         if managed_domain(config):
@@ -103,6 +108,8 @@ class HostingFeature(NodeFeature):
     @route("GET /v1/hosting")
     async def status(self) -> HostingStatus:
         """Return the status of guest hosting and of its HTTPS certificate."""
+        from passby.node.features.guest_hosting._domain_change.impact import address_change
+        from passby.node.features.guest_hosting._domain_change.switch import former_addresses
         from passby.node.features.guest_hosting._failover.files import at_risk
 
         config = self._home.config()
@@ -125,6 +132,8 @@ class HostingFeature(NodeFeature):
             "board": config.guests_board,
             "guests": self._guests.to_run(),
             "at_risk": at_risk(self._guests),
+            "address_change": address_change(self._home.path, config),
+            "former_addresses": former_addresses(self._home.path, config),
         }
 
     def _state(self, config: Config, url: str | None) -> HostingState:
@@ -154,6 +163,7 @@ class HostingFeature(NodeFeature):
         link: _Text | None = None,
         open: bool | None = None,
         board: bool | None = None,
+        dry_run: bool = False,
     ) -> HostingStatus:
         """Turn guest hosting on, or change its settings. If any have changed, the node restarts.
 
@@ -170,13 +180,20 @@ class HostingFeature(NodeFeature):
             link: Instead of `domain`, the HTTPS address of your own reverse proxy.
             open: True lets anyone sign up. False admits only people with an invite.
             board: True shows visitors a public board of the listings whose owners agree.
+            dry_run: True changes nothing, and reports in `address_change` which guests a new
+                `domain` or `link` would lock out.
 
         Raises:
             UsageError: a field is invalid, or `agree_tos` is missing.
         """
+        from passby.node.features.guest_hosting._domain_change.impact import address_change
+
         choices = HostingChoices(
             domain, agree_tos, email, acme_directory, acme_ca_file, link, open=open, board=board
         )
+        if dry_run:
+            change = address_change(self._home.path, _preview(self._home, choices))
+            return {**await self.status(), "address_change": change}
         turn_hosting_on(self._home, choices)
         return await self.check()
 

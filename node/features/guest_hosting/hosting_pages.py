@@ -9,20 +9,18 @@ from markupsafe import Markup
 from starlette.responses import HTMLResponse, Response
 
 from passby.node.features.guest_hosting._failover import files as _files
+from passby.node.features.guest_hosting._server_warnings import guest as _guest_warnings
 from passby.node.features.guest_hosting._tunnel import pages as _tunnel_pages
 from passby.node.features.guest_hosting.hosting_api import HostingFeature
 from passby.node.features.guest_hosting.hosting_settings import LETS_ENCRYPT_TERMS
 from passby.node.features.guest_hosting.responses import HostingStatus
 from passby.node.home.config import LETS_ENCRYPT
 from passby.node.parsing.display_formatting import numeric_date
-from passby.node.storage import _parties
 from passby.node.web import formatting, qr_code
 from passby.node.web.request_context import Path, RequestContext, Slots
 from passby.protocol.errors import ConfigError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
-_FIRST_COPY_MS: Final = 120_000
-"""Time in which a new guest's first backup is expected to reach another node."""
 _PAGE: Final = "/hosting"
 
 
@@ -60,6 +58,13 @@ async def _save(context: RequestContext) -> Response:
     if texts["domain"] and "agree_tos" not in form:
         raise UsageError(_("Please agree to the certificate authority's terms."))
     switches = {name: name in form for name in ("agree_tos", "open", "board")}
+    if "confirmed" not in form:
+        preview = await context.call(hosting.turn_on, **texts, **switches, dry_run=True)
+        if change := preview["address_change"]:
+            submitted = texts | {name: "on" for name, is_on in switches.items() if is_on}
+            return await context.page(
+                "hosting_address_change", here=_PAGE, change=change, fields=submitted
+            )
     return await _after(context, await context.call(hosting.turn_on, **texts, **switches))
 
 
@@ -105,16 +110,9 @@ async def _settings_row(context: RequestContext) -> Markup:
 async def _guest_safety(context: RequestContext) -> Markup:
     if not (context.is_hosted and context.is_owner):
         return Markup()
-    chains, files = (
-        context.node.participant.chains,
-        _files.CommunityFiles(context.node.home.parents[1]),
-    )
-    record = files.guest(chains.author)
-    is_new = context.now_ms - _parties.set_up_at_ms(chains) < _FIRST_COPY_MS
-    is_at_risk = not (
-        record.is_safe or chains.author in chains.sealed or (is_new and files.partners())
-    )
-    return context.piece("guest_safety", record=record, is_at_risk=is_at_risk)
+    _guest_warnings.update_backup_notice(context.node)
+    files = _files.CommunityFiles(context.node.home.parents[1])
+    return context.piece("guest_safety", record=files.guest(context.node.participant.chains.author))
 
 
 PATHS: Final[list[Path]] = [

@@ -49,6 +49,10 @@ def turn_hosting_on(home: Home, choices: HostingChoices) -> None:
         UsageError: a choice is invalid, or the operator has not agreed to the authority's terms.
         RefusedError: this is not Linux.
     """
+    home.write_config(_settings_with(home, choices))
+
+
+def _settings_with(home: Home, choices: HostingChoices) -> str:
     if sys.platform != "linux":
         raise RefusedError(_("Guest hosting requires Linux."))
     if choices.domain and choices.link:
@@ -63,7 +67,12 @@ def turn_hosting_on(home: Home, choices: HostingChoices) -> None:
     serves_https = not config.guests_link and (config.guests_domain or config.certificate)
     host = ALL_INTERFACES if serves_https else "127.0.0.1"
     port = choices.port or local_ports(config).https
-    home.write_config(with_value(text, "guests", f"{host}:{port}"))
+    return with_value(text, "guests", f"{host}:{port}")
+
+
+def _preview(home: Home, choices: HostingChoices) -> Config:
+    """Return the settings that `turn_hosting_on` would write, or raise the same errors."""
+    return parse(_settings_with(home, choices), strict=False)
 
 
 def _changed_settings(choices: HostingChoices) -> dict[str, str]:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
+from passby.node.features.guest_hosting._domain_change import responses as _domain_change
+
 HostingProblemKind = Literal[
     "dns",
     "port_80",
@@ -62,6 +64,8 @@ class HostingStatus(TypedDict):
         board: True if the public board is turned on.
         guests: The names of the guests.
         at_risk: The names of those who have no current backup on another node.
+        address_change: What a new address that is not in effect yet means for the guests, or null.
+        former_addresses: The earlier addresses that point guests to the current one.
     """
 
     state: HostingState
@@ -76,6 +80,8 @@ class HostingStatus(TypedDict):
     board: bool
     guests: list[str]
     at_risk: list[str]
+    address_change: _domain_change.AddressChange | None
+    former_addresses: list[_domain_change.FormerAddress]
 
 
 class GuestSignInLink(TypedDict):

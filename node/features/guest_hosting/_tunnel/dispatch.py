@@ -5,7 +5,7 @@ from __future__ import annotations
 import socket
 import ssl
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -45,11 +45,20 @@ class Dispatcher:
     """Serves guests with `server`, and hands connections for subdomains to the operator's node.
 
     A subdomain is never served here, even if its member is offline, because the browser would warn
-    about the wrong certificate instead of showing its offline pages.
+    about the wrong certificate instead of showing its offline pages. `former` has the TLS context
+    of each former domain, which may be a subdomain or a parent of the current one.
     """
 
-    def __init__(self, home: Path, domain: str, server: HttpsServer) -> None:
-        self._home, self._suffix, self._server = home, f".{domain}", server
+    def __init__(
+        self,
+        home: Path,
+        domain: str,
+        server: HttpsServer,
+        former: Mapping[str, ssl.SSLContext] | None = None,
+    ) -> None:
+        self._home, self._server, self._former = home, server, former or {}
+        self._domains = {domain, *self._former}
+        self._suffixes = tuple(f".{name}" for name in self._domains)
         self._unrouted = Pool(_UNROUTED_MAX, _ROUTE_WITHIN_S)
 
     async def serve(self, sockets: Sequence[socket.socket], stopped: trio.Event) -> None:
@@ -66,8 +75,8 @@ class Dispatcher:
                     if not room or not (data := await client.receive_some(room)):
                         return
                     head += data
-                if name.endswith(self._suffix):
+                if name.endswith(self._suffixes) and name not in self._domains:
                     await handover.send(self._home, client, name, head)
                     return
             if not slot.scope.cancelled_caught:
-                await self._server.serve(client, endpoints, head)
+                await self._server.serve(client, endpoints, head, self._former.get(name))

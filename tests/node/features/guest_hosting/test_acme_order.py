@@ -108,4 +108,4 @@ async def test_a_renewal_window_suggested_by_the_acme_server_can_make_renewal_du
         "": json.dumps({"renewalInfo": f"{authority.url}ari"}).encode(),
         "ari": json.dumps({"suggestedWindow": window}).encode() if days else b"<p>Error</p>",
     }
-    assert await CertificateRenewal(tmp_path, authority.config)._is_due() is is_due
+    assert await CertificateRenewal(tmp_path, authority.config)._orders.is_due() is is_due

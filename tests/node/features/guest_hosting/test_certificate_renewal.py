@@ -98,7 +98,7 @@ def _check_failures_name_their_cause(home: Home, authority: Pebble) -> None:
     assert renewal.retry_at is not None
     assert renewal.retry_at > datetime.now(UTC)
     restarted = trio.run(_first_check, home)
-    assert (restarted.retry_at, restarted._backoff.failures) == (renewal.retry_at, 1)
+    assert (restarted.retry_at, restarted._orders.backoff.failures) == (renewal.retry_at, 1)
     assert [finding.kind for finding in restarted.findings] == ["dns"]
     home.change_setting("guests", "off")
 

@@ -1,0 +1,1 @@
+"""The certificates of the current and former domains for guests."""
