@@ -13,6 +13,7 @@ from passby.node.callbacks import Callbacks
 
 if TYPE_CHECKING:
     from passby.node.network.interface import PeerId
+    from passby.protocol._community_messages import Fate
     from passby.protocol.community_link import CommunityLink
     from passby.protocol.direct_messages import Message
 
@@ -34,6 +35,10 @@ class Community:
         """Returns the root key of each of this node's guests, by device key."""
         self.removed_guests: Callable[[], Sequence[bytes]] = tuple
         """Returns the devices of the guests whom the operator has removed, latest first."""
+        self.closed: Mapping[bytes, Fate] = {}
+        """The devices of the community's closed accounts, latest first."""
+        self.erased: frozenset[bytes] = frozenset()
+        """Those of them for which this node accepts neither mail nor backups."""
         self.free_places: Callable[[], int] = int
         """Returns the number of further guests that this machine has the capacity for."""
         self.is_partner: Callable[[PeerId], bool] = lambda _peer: False

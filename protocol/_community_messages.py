@@ -6,6 +6,7 @@ response of nil is a refusal. See docs/reference/protocol/community.md.
 
 from __future__ import annotations
 
+from enum import IntEnum
 from typing import Annotated, Any, Final
 
 import msgspec
@@ -28,6 +29,8 @@ USERS_MAX: Final = 8192
 """Maximum number of guests, and of members, that one node can report."""
 REMOVED_MAX: Final = 2048
 """Maximum number of removed guests that one node can report, so that `Users` fits a message."""
+CLOSED_MAX: Final = 8192
+"""Maximum number of closed accounts that one node can report: years' worth, in 300 kB."""
 MAIL_IDS_MAX: Final = 1024
 """Maximum number of messages that one request can name."""
 
@@ -77,6 +80,23 @@ class Users(Request, frozen=True):
     guests: Annotated[tuple[tuple[Hash, Hash], ...], Meta(max_length=USERS_MAX)] = ()
     members: Annotated[tuple[Hash, ...], Meta(max_length=USERS_MAX)] = ()
     removed: Annotated[tuple[Hash, ...], Meta(max_length=REMOVED_MAX)] = ()
+
+
+class Fate(IntEnum):
+    """What the nodes of a community delete for a former guest's device."""
+
+    CLOSED = 1
+    """Its listings and their photos."""
+    MOVED = 2
+    """Only its backups, because the account continues on another device."""
+    ERASED = 3
+    """Its listings, photos, backups, mail and directory."""
+
+
+class Closed(Request, frozen=True):
+    """From a partner: the devices of closed accounts, latest first. Response: true."""
+
+    accounts: Annotated[tuple[tuple[Hash, Fate], ...], Meta(max_length=CLOSED_MAX)]
 
 
 class ListBackups(Request, frozen=True):
@@ -132,6 +152,7 @@ AnyRequest = (
     GetLink
     | Hello
     | Users
+    | Closed
     | ListBackups
     | CopyMail
     | SyncMail

@@ -13,7 +13,7 @@ from __future__ import annotations
 import logging
 import re
 import shutil
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -379,7 +379,7 @@ class BackupStore:
             LocalError: the write failed. No previously stored backup is lost.
         """
         async with self._write_lock:
-            if not self.has_room(asked):
+            if asked.certificate.device in self._community.erased or not self.has_room(asked):
                 return False
             device = asked.certificate.device
             evicted = [backup for backup in self._evicted_by(asked) if backup.device != device]
@@ -394,6 +394,18 @@ class BackupStore:
                 del self._metadata[backup.device]
             self._metadata[device] = _metadata(asked)
             return True
+
+    async def _erase(self, devices: Collection[bytes]) -> None:
+        """Delete these devices' backups, even damaged or half-written ones. Raises `LocalError`."""
+        async with self._write_lock:
+            for file in files_in(self._path):
+                key = re.search("[0-9a-f]{64}", file.name)
+                if key and (device := bytes.fromhex(key[0])) in devices:
+                    try:
+                        await in_thread(file.unlink, missing_ok=True)
+                    except OSError as error:
+                        raise unwritable(file, error) from error
+                    self._metadata.pop(device, None)
 
     def _write(self, device: bytes, data: bytes, evicted: Sequence[HeldBackup]) -> None:
         if not self._path.exists():

@@ -64,7 +64,7 @@ class PartnersFeature(NodeFeature):
         self._roster = Roster(node.home, self._node.network.peer_id)
         users = PartnerUsers(self._node, node.home, server, self._roster)
         self.partners = Partners(self._node, server, self._roster, users, self._describe)
-        store = node.feature(MailboxFeature).server.room
+        self.mail_store = store = node.feature(MailboxFeature).server.room
         self.mail = MailCopies(self._node, store, server, self.partners)
         server.handle(GetLink, "anyone", self._serve_link)
         server.handle(ListBackups, "partner", self._serve_backups)

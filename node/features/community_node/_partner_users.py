@@ -60,11 +60,12 @@ class PartnerUsers:
     async def send_to(self, peer: PeerId) -> None:
         """Send this node's list, unless the partner has it. Raises `RemoteError`."""
         network, revoked = self._node.network, self._node.chains.sealed
-        guests = self._community.guests()
+        guests, closed = self._community.guests(), self._community.closed
+        members = self._grants.holders(Reason.MEMBER).difference(guests, closed)
         users = Users(
             tuple(sorted(guest for guest in guests.items() if guest[0] not in revoked))[:USERS_MAX],
-            tuple(sorted(self._grants.holders(Reason.MEMBER) - guests.keys()))[:USERS_MAX],
-            tuple(self._community.removed_guests()[:REMOVED_MAX]),
+            tuple(sorted(members))[:USERS_MAX],
+            tuple(dict.fromkeys((*closed, *self._community.removed_guests())))[:REMOVED_MAX],
         )
         sent = network.connected_since().get(peer), users
         if self._sent.get(peer) != sent and await call(network, peer, users, bool):

@@ -21,7 +21,7 @@ import tempfile
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from datetime import datetime
+from datetime import datetime, tzinfo
 from pathlib import Path
 from types import TracebackType
 from typing import IO, Any, Final, Self
@@ -82,8 +82,7 @@ def write_everything(session: Session, target: Path | None) -> None:
             "Specify a new folder or a new .zip file.",
         )
     user_name = admin_endpoints.get_identity(session)["name"]
-    describe_event = next(command_hooks("everything"), lambda event, _unit: str(event["kind"]))
-    formatter = ExportFormatter(zone=local_zone(), event=describe_event, now_ms=formatting.now_ms())
+    formatter = _formatter(local_zone(), formatting.now_ms())
     with writing(path), _staging_dir(path) as folder:
         with ExportWriter(folder, formatter, user_name, formatting.now_ms()) as files:
             for line in session.client.lines("/v1/everything"):
@@ -98,6 +97,11 @@ def write_everything(session: Session, target: Path | None) -> None:
     result: dict[str, Any] = {"path": str(path), "counts": dict(files.counts)}
     start_hint = _("To view the export, open index.html in {path}", path=path)
     session.out(result, lambda: [start_hint, _(LEFT_OUT)])
+
+
+def _formatter(zone: tzinfo, now_ms: int) -> ExportFormatter:
+    describe_event = next(command_hooks("everything"), lambda event, _unit: str(event["kind"]))
+    return ExportFormatter(zone=zone, event=describe_event, now_ms=now_ms)
 
 
 def _add_photos(session: Session, tables: Path, route: str, pictures: Iterable[str]) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from passby.node.manifest import Manifest
+from passby.node.manifest import Manifest, WebUi
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -28,6 +28,12 @@ def _trade_subcommands() -> Sequence[click.Command]:
     return COMMANDS
 
 
+def _web() -> WebUi:
+    from passby.node.features.data_export._download import pages
+
+    return WebUi(paths=pages.PATHS)
+
+
 def _export_all(session: Session, target: Path | None) -> None:
     from passby.node.features.data_export.archive import write_everything
 
@@ -39,6 +45,7 @@ FEATURE: Final = Manifest(
     requires=("audit",),
     services=_services,
     trade_subcommands=_trade_subcommands,
+    web=_web,
     templates="templates",
     export_all=_export_all,
 )

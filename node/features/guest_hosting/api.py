@@ -8,6 +8,7 @@ A *guest* is such a user, and the *operator* is the owner of the hosting node. T
 - `guest_store`: the guests' data directories and sign-up links on disk.
 - `signup`: the pages and routes with which a person becomes a guest.
 - `_failover`: lets a guest continue on another node of the community.
+- `_closing`: closes an account, and archives or erases its data.
 - `hosting_api`: the routes with which the operator sets up hosting.
 - `certificate_renewal`: obtains and renews the HTTPS certificate of the operator's domain.
 """
@@ -26,6 +27,8 @@ class GuestBackupsFeature(NodeFeature):
     """Protects guests against the loss of their host, in the operator's node and in theirs."""
 
     def __init__(self, node: Service) -> None:
+        from passby.node.features.guest_hosting._failover.files import is_guest_directory
+
         if node.config().guests != "off":
             from passby.node.features.guest_hosting._failover.host import Host
             from passby.node.features.guest_hosting._passed_sign_ups import PassedSignUps
@@ -34,7 +37,7 @@ class GuestBackupsFeature(NodeFeature):
             Host(node)
             PassedSignUps(node)
             node.tasks["the backups of guests"] = OffsiteBackups(node).run
-        elif node.home.parent.name == "guests" and (node.home.parents[1] / "config.toml").exists():
+        elif is_guest_directory(node.home):
             from passby.node.features.guest_hosting._failover.guest import Guest
 
             Guest(node)

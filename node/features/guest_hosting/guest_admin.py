@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-import time
 from pathlib import Path
-from typing import Final
 
 from passby.node.api import admin_endpoints
+from passby.node.features.guest_hosting._closing import removal as _removal
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.node_transport import NodeTransport
-from passby.protocol.errors import LocalError
+from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
-
-_STOP_TIMEOUT_S: Final = 20.0
-_POLL_INTERVAL_S: Final = 0.1
 
 
 def sign_in_path(guests: Guests, name: str, how_to_start: str = "") -> str:
@@ -28,17 +24,13 @@ def sign_in_path(guests: Guests, name: str, how_to_start: str = "") -> str:
 
 
 def remove_guest(guests: Guests, name: str, now_ms: int, retry_hint: str = "") -> Path:
-    """Stop a guest's node for good, archive their data directory, and return its new path.
+    """Close a guest's account, archive their data directory, and return its new path.
 
     Raises:
-        RefusedError: there is no such guest.
-        LocalError: the node did not stop in time. The error has the hint `retry_hint`.
+        RefusedError: there is no such guest, or the account was already being erased.
+        LocalError: closing did not finish in time. The error has the hint `retry_hint`.
     """
-    guests.leave(name)
-    guests.wake()
-    deadline_s = time.monotonic() + _STOP_TIMEOUT_S
-    while guests.home(name).daemon_pid() is not None:
-        if time.monotonic() > deadline_s:
-            raise LocalError(_("{name}’s node hasn't stopped yet.", name=name), retry_hint)
-        time.sleep(_POLL_INTERVAL_S)
-    return guests.put_away(name, now_ms)
+    archive = _removal.remove(guests, name, now_ms, erase=False, retry_hint=retry_hint)
+    if archive is None:
+        raise RefusedError(_("There is no guest named {name}.", name=name))
+    return archive

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 
 def _services() -> Sequence[type[NodeFeature]]:
+    from passby.node.features.guest_hosting._closing.feature import ClosingFeature
     from passby.node.features.guest_hosting._guest_peers import GuestPeersFeature
     from passby.node.features.guest_hosting._tunnel.api import TunnelFeature, TunnelFrontFeature
     from passby.node.features.guest_hosting.api import GuestBackupsFeature
@@ -23,6 +24,7 @@ def _services() -> Sequence[type[NodeFeature]]:
 
     return [
         GuestBackupsFeature,
+        ClosingFeature,
         GuestPeersFeature,
         HostingFeature,
         TunnelFeature,
@@ -32,10 +34,11 @@ def _services() -> Sequence[type[NodeFeature]]:
 
 def _web() -> WebUi:
     from passby.node.features.guest_hosting import hosting_pages, pages
+    from passby.node.features.guest_hosting._closing import pages as closing_pages
     from passby.node.features.guest_hosting._tunnel import pages as tunnel_pages
 
     return WebUi(
-        paths=[*pages.PATHS, *hosting_pages.PATHS, *tunnel_pages.PATHS],
+        paths=[*pages.PATHS, *hosting_pages.PATHS, *tunnel_pages.PATHS, *closing_pages.PATHS],
         slots=hosting_pages.SLOTS | tunnel_pages.SLOTS,
     )
 

@@ -6,7 +6,7 @@ delivered again, and its recipient detects the duplicate.
 
 from __future__ import annotations
 
-from collections.abc import Callable, ItemsView
+from collections.abc import Callable, Collection, ItemsView
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated, Final
@@ -221,6 +221,8 @@ class MailStore:
         """
         message_id = deposit.id
         async with self._write_lock:
+            if deposit.owner in self._community.erased:
+                return MailStatus.NOT_SERVED, b""
             self._drop_expired_messages()
             status, receipt = self.answer(deposit.owner, message_id)
             if status is not MailStatus.UNKNOWN:
@@ -278,6 +280,16 @@ class MailStore:
                 if deposit.is_received and deposit.owner == owner and deposit.at_ms < before_ms:
                     self._drop(message_id)
             await self._maps.try_save()
+
+    async def _erase(self, owners: Collection[bytes]) -> None:
+        """Delete the messages and results for these devices, leaving no trace in the files."""
+        async with self._write_lock:
+            for id_ in [id_ for id_, deposit in self._deposits.items() if deposit.owner in owners]:
+                self._drop(id_)
+            for id_ in [id_ for id_, result in self._results.items() if result.owner in owners]:
+                self._results.drop(id_)
+            await self._save()
+            await in_thread(self._maps.close)  # removes the write-ahead log
 
     def _end(self, message_id: bytes) -> None:
         self._drop(message_id)

@@ -9,7 +9,7 @@ The node can derive them again, so a damaged file counts as a missing one.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, TypeVar
@@ -79,6 +79,13 @@ class CommunityFiles:
     def write_guest(self, device: bytes, record: GuestRecord) -> None:
         self._write(device.hex(), record)
 
+    def delete_guests(self, devices: Iterable[bytes]) -> None:
+        try:
+            for device in devices:
+                (self._folder / f"{device.hex()}.json").unlink(missing_ok=True)
+        except OSError as error:
+            raise unwritable(self._folder, error) from error
+
     def _read(self, name: str, kind: type[_T]) -> _T:
         try:
             return msgspec.json.decode((self._folder / f"{name}.json").read_bytes(), type=kind)
@@ -92,6 +99,10 @@ class CommunityFiles:
             replace_private(self._folder / f"{name}.json", msgspec.json.encode(value))
         except OSError as error:
             raise unwritable(self._folder, error) from error
+
+
+def is_guest_directory(home: Path) -> bool:
+    return home.parent.name == FOLDER and (home.parents[1] / "config.toml").exists()
 
 
 def folder_version(guests: Guests) -> tuple[int, int] | None:
@@ -140,13 +151,21 @@ def warning(count: int) -> tuple[str, str]:
     )
 
 
+def _identity(folder: os.DirEntry[str]) -> tuple[str, int, int]:
+    """Distinguish a guest from an erased one, whose name and inode they may have reused."""
+    configured_ns = 0
+    with suppress(OSError):
+        configured_ns = Path(folder.path, "config.toml").stat().st_mtime_ns
+    return folder.name, folder.inode(), configured_ns
+
+
 class GuestKeys:
-    """The guests' keys. Each guest's directory is read only once."""
+    """A cache of the guests' keys."""
 
     def __init__(self, guests: Guests) -> None:
         self._guests = guests
         self._version: tuple[int, int] | None = None
-        self._certificates: dict[tuple[str, int], Certificate] = {}
+        self._certificates: dict[tuple[str, int, int], Certificate] = {}
         self._roots: dict[bytes, bytes] = {}
         self._removed: dict[str, Certificate | None] = {}
 
@@ -164,8 +183,7 @@ class GuestKeys:
         """Return each guest's root key, by device key."""
         if (version := folder_version(self._guests)) not in (None, self._version):
             with os.scandir(self._guests.path) as entries:
-                # A later guest may reuse a name, but has a new directory.
-                folders = [(entry.name, entry.inode()) for entry in entries if entry.name[0] != "."]
+                folders = [_identity(entry) for entry in entries if entry.name[0] != "."]
             known = self._certificates
             self._certificates = {
                 folder: certificate

@@ -33,6 +33,8 @@ from passby.protocol.root_statements import Revocation
 _TASKS = (
     *("community nodes", "mail copies", "community membership"),
     *("the backups of guests", "change detection", "postponed steps"),
+    *("closing accounts", "closing orders"),
+    *("closed accounts of partners", "listings of closed accounts"),
 )
 
 
