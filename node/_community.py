@@ -76,6 +76,8 @@ class Hosted:
         """Copies an accepted message to the partners. Returns whether it may be acknowledged."""
         self.recovery_links: Callable[[], Sequence[str]] = tuple
         """Returns the pages on which the guest can continue if the host is lost."""
+        self.is_attended = False
+        """Whether appends are cleared as if the guest were visiting, to close the account."""
         self.on_visit = Callbacks[Callable[[str], None]]()
         """Called with the HTTP method of each request from the guest's browser."""
 

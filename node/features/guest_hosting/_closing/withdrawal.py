@@ -15,6 +15,7 @@ from passby.node.api.trade_json import own_trades
 from passby.node.features.guest_hosting._closing import orders
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.home._persistent_maps import LazyMaps
+from passby.node.home.rollback_guard import RestoredError
 from passby.node.market import _own_retractions as own
 from passby.node.market.listing_edit_entries import taken_off
 from passby.node.participant import Participant
@@ -86,9 +87,11 @@ class Withdrawal:
         self._maps = node.part(LazyMaps)
         self._is_ended = self._maps.map("closing trades", bool, _TRADES_MAX)
         """The trades to end, noted first so that a crash cannot separate one from its reason."""
+        self._chain_of = node.trading.views.unsent_steps.chain_of
         self._task: trio.lowlevel.Task | None = None
         node.chains.before_appending(self._check_append)
-        node.part(Hosted).on_visit(lambda _method: self._refuse_if_closing())
+        self._hosted = node.part(Hosted)
+        self._hosted.on_visit(lambda _method: self._refuse_if_closing())
 
     async def _check_append(self) -> None:
         # Otherwise a waiting list or a recurring offer would take up the released stock.
@@ -139,16 +142,27 @@ class Withdrawal:
         await self._maps.save()
         for trade_id in [key for key, is_ended in self._is_ended.items() if not is_ended]:
             if self._node.chains.reader.record(trade_id) is not None:
-                await self._explain(await self._cancel(trade_id, reason), reason)
+                await self._end_trade(trade_id, reason, by_guest=order.by_guest)
             self._is_ended.put(trade_id, value=True)
             await self._maps.save()
 
-    async def _cancel(self, trade_id: bytes, reason: str) -> Trade:
+    async def _end_trade(self, trade_id: bytes, reason: str, *, by_guest: bool) -> None:
+        # A host that is cut off cannot know whether a removed guest has moved. Entries in their
+        # own chain would then just be void, but one in a private purchase could fork its chain.
+        self._hosted.is_attended = by_guest or self._chain_of(trade_id) == self._node.chains.author
+        try:
+            await self._cancel(trade_id, reason)
+        except RestoredError:
+            if self._hosted.is_attended:
+                raise
+        await self._explain(self._node.trading.trade_service.trade(trade_id), reason)
+
+    async def _cancel(self, trade_id: bytes, reason: str) -> None:
         trading = self._node.trading
         service = trading.trade_service
         trade = service.trade(trade_id)
         if trading.views.of(trade).stage in ("handed_over", "complete"):
-            return trade
+            return
         note = None
         with suppress(RefusedError, UsageError):  # a party without a usable key gets no note
             self._node.trade_encryption.seal(reason, trade.parties(), trade_id)
@@ -156,7 +170,6 @@ class Withdrawal:
         for _step in ("cancel", "release"):  # the proposer of a swap has to do both
             if service.may_leave(trade, service.me):
                 trade = await service.cancel(trade_id, note)
-        return trade
 
     async def _explain(self, trade: Trade, reason: str) -> None:
         """Send the reason to the other parties, as a chat message if the trade goes on."""
@@ -173,7 +186,7 @@ class Withdrawal:
         await node.messenger.save()
 
     async def _retract_listings(self) -> None:
-        chains = self._node.chains
+        chains, self._hosted.is_attended = self._node.chains, True
         listings = await own.all_listings(chains)
         retracted = {listing.entry.id for listing in await own.retract(chains, listings)}
         # A listing that is out on loan cannot be retracted, but the rest of its stock can go.
@@ -191,6 +204,6 @@ class Withdrawal:
         return any(stored.state == "waiting" for stored in self._node.messenger.every())
 
     def _heads(self) -> dict[bytes, int]:
-        chains, chain_of = self._node.chains, self._node.trading.views.unsent_steps.chain_of
-        written = {chains.author, *map(chain_of, dict(self._is_ended.items()))}
+        chains = self._node.chains
+        written = {chains.author, *map(self._chain_of, dict(self._is_ended.items()))}
         return {chain: chains.head_seq(chain) for chain in written}

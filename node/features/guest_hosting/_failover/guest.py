@@ -99,7 +99,9 @@ class Guest:
         # A new name is published before the network starts, when there is no point in waiting.
         with trio.move_on_after(_CLEARED_WITHIN_S if self._is_running else 0):
             while chains.author not in chains.sealed:
-                if self._is_running and await self._ask_host(MaySign(self._visited_ms)):
+                is_attended = self._node.part(Hosted).is_attended
+                visited_ms = self._node.clock() if is_attended else self._visited_ms
+                if self._is_running and await self._ask_host(MaySign(visited_ms)):
                     self._changes.suspect()
                     return
                 await trio.sleep(_ASK_AGAIN_S)

@@ -80,7 +80,7 @@ async def outcome(user, trade):
 
 
 async def listing_with_photo(seller, *viewers):
-    photo = await seller.service.pictures.add(await anext(upload()))
+    photo = await seller.service.pictures.add(b"".join([part async for part in upload()]))
     lot = await publish(seller.node, name="Walnut cradle", pictures=[photo.hex()])
     await trio.sleep(30)
     for viewer in viewers:
@@ -253,7 +253,6 @@ async def test_loans_and_disputes_hold_up_a_deletion_but_not_a_removal(town):
     await step(ben, sale, "issue", problem="damaged", remedy="return", text="It leaks")
     assert await unsettled() == {sale}
     await step(ben, sale, "close-issue")
-    await step(ben, sale, "receive")
     loan = await agreed_trade(ina, ben, 473, lent_s=86_400)
     assert await unsettled() == set()
     await step(ina, loan, "handover", code=(await shown(ben, loan))["code"])
@@ -331,6 +330,21 @@ async def test_a_guest_who_was_archived_on_a_stopped_host_is_closed_at_its_next_
     await elm.start()
     await trio.sleep(10)
     assert (archive.exists(), backup_owners(elm)) == (False, {tom.root.public})
+
+
+@pytest.mark.long
+@simulated_test
+async def test_a_host_that_is_cut_off_cancels_a_sale_but_signs_nothing_in_a_private_purchase(town):
+    elm, oak = await town.community("Elm", "Oak")
+    ina, tom = await vouched_guest(town, "Ina", elm), await vouched_guest(town, "Tom", elm)
+    sale, purchase = await agreed_trade(ina, tom), await agreed_trade(tom, ina)
+    await oak.crash()
+    await trio.sleep(60)
+    order(elm, ina)
+    await supervise(elm, ina)
+    assert await outcome(tom, sale) == ("cancelled", [f"Reason from Ina: {REMOVED}"])
+    assert (await outcome(tom, purchase))[0] == "ready"
+    assert REMOVED in received_texts(tom, purchase)
 
 
 @pytest.mark.long
