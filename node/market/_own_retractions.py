@@ -88,15 +88,14 @@ def _route_key(listing: Record) -> tuple[int, str] | None:
     return None
 
 
-def is_reserved(chains: Chains, listing: Record) -> bool:
+def is_reserved(chains: Chains, listing: Record, *, counts_loans: bool = True) -> bool:
     """Return whether some stock of this device's listing is reserved or out on loan."""
     stock = chains.reader.lot(listing.entry.id)
     if listing.entry.author != chains.author or stock is None:
         return False
     offer, lot = said_in(listing), listing.entry.id
-    loans = (
-        chains.trade_index.of_listings([lot]) if isinstance(offer, Offer) and offer.lent_s else ()
-    )
+    is_lent = counts_loans and isinstance(offer, Offer) and offer.lent_s
+    loans = chains.trade_index.of_listings([lot]) if is_lent else ()
     return stock.reserved > 0 or any(
         leg.lot == lot and back_by_ms(chains, leg) is not None
         for trade in folded_trades(chains, loans, chains.now_ms())
@@ -104,10 +103,13 @@ def is_reserved(chains: Chains, listing: Record) -> bool:
     )
 
 
-async def retract(chains: Chains, listings: Sequence[Record]) -> list[Record]:
+async def retract(
+    chains: Chains, listings: Sequence[Record], *, keeps_loans: bool = True
+) -> list[Record]:
     """Close and retract listings, except reserved ones. Return those that are retracted now.
 
-    No listing is retracted twice, so the call is safe to repeat.
+    No listing is retracted twice, so the call is safe to repeat. With `keeps_loans`, stock that
+    is out on loan counts as reserved.
 
     Raises:
         RefusedError: this device cannot append to its chain.
@@ -119,7 +121,11 @@ async def retract(chains: Chains, listings: Sequence[Record]) -> list[Record]:
             todo = [listing for listing in listings if listing.entry.id not in done]
             for start in range(0, len(todo), _LISTINGS_PER_APPEND):
                 batch = todo[start : start + _LISTINGS_PER_APPEND]
-                entries = [listing.entry for listing in batch if not is_reserved(chains, listing)]
+                entries = [
+                    listing.entry
+                    for listing in batch
+                    if not is_reserved(chains, listing, counts_loans=keeps_loans)
+                ]
                 await _append(chains, entries)
                 done.update(entry.id for entry in entries)
     finally:

@@ -188,8 +188,8 @@ class Withdrawal:
     async def _retract_listings(self) -> None:
         chains, self._hosted.is_attended = self._node.chains, True
         listings = await own.all_listings(chains)
-        retracted = {listing.entry.id for listing in await own.retract(chains, listings)}
-        # A listing that is out on loan cannot be retracted, but the rest of its stock can go.
+        retracted = {lot.entry.id for lot in await own.retract(chains, listings, keeps_loans=False)}
+        # A listing that stays reserved cannot be retracted, but the rest of its stock can go.
         async with chains.moving_stock:
             drafts = [
                 draft

@@ -121,7 +121,9 @@ async def test_a_deletion_erases_the_guest_on_both_nodes_although_one_was_offlin
     for host in (elm, oak):  # as if the operators had looked before their nodes held the photo
         jpeg = await ina.service.pictures.store.read(photo, PictureSize.LARGE)
         until_ms = town.clock() + 10**9
-        await host.service.pictures.store.put(photo, PictureSize.LARGE, jpeg, until_ms, is_own=False)
+        await host.service.pictures.store.put(
+            photo, PictureSize.LARGE, jpeg, until_ms, is_own=False
+        )
     private = sign_in_and_add_email(ina)
     await ina.crash()
     tom.write(ina, lot, "Is it still there?")
@@ -272,7 +274,9 @@ async def test_loans_and_disputes_hold_up_a_deletion_but_not_a_removal(town):
 
 @pytest.mark.parametrize("erase", [False, pytest.param(True, marks=pytest.mark.long)])
 @simulated_test
-async def test_removing_a_moved_guest_frees_the_place_and_her_deletion_covers_both_hosts(town, erase):
+async def test_removing_a_moved_guest_frees_the_place_and_her_deletion_covers_both_hosts(
+    town, erase
+):
     elm, oak = await town.community("Elm", "Oak")
     ina = await vouched_guest(town, "Ina", elm)
     lot = await publish(ina.node)
