@@ -166,6 +166,7 @@ _MOVES: Final = {
     "ledger policy": "policy",
     "config place": "place",
     "config notify": "notify",
+    "config test-email": "testmail",
     "device remove": "device seal",
     "device phrase": "device words",
     "device repair": "device heal",

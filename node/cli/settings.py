@@ -167,12 +167,13 @@ def _value_text(config: Config, key: str) -> str:
 def config_set(session: Session, *, key: str, value: str) -> None:
     """Change one setting.
 
-    Separate several values with commas; `none` removes the setting. For `ntfy_auth`, the value
-    `-` reads the secret from standard input.
+    Separate several values with commas; `none` removes the setting. For `ntfy_auth` and
+    `smtp_password`, the value `-` reads the secret from standard input.
     """
-    if key == "ntfy_auth" and value == "-":  # keeps the secret out of the shell's history
+    prompts = {"ntfy_auth": _("Access token or USER:PASSWORD"), "smtp_password": _("Password")}
+    if key in prompts and value == "-":  # keeps the secret out of the shell's history
         value = (
-            click.prompt(_("Access token or USER:PASSWORD"), hide_input=True, err=True)
+            click.prompt(prompts[key], hide_input=True, err=True)
             if session.can_ask
             else sys.stdin.readline().rstrip("\r\n")
         )

@@ -282,6 +282,8 @@ class _SavedNotices(msgspec.Struct, frozen=True):
     """Ids of past notifications, oldest first, used to drop duplicates."""
     steps_since_ms: int = 0
     """When a version that notifies of every step in a trade first used this store."""
+    read: tuple[str, ...] = ()
+    """Ids of the notifications whose conversation or trade the user has looked at since."""
 
 
 class NoticeStore:
@@ -298,6 +300,7 @@ class NoticeStore:
         self.seen_ms = saved.seen_ms
         self._notices = {notice.id: notice for notice in saved.notices}
         self._known_ids = dict.fromkeys(saved.known)
+        self._read_ids = set(saved.read)
         self._last_used_ms = max([saved.seen_ms, *(notice.at_ms for notice in saved.notices)])
         self._steps_since_ms = saved.steps_since_ms or max(self._since_ms, self._last_used_ms)
         self._write_lock = trio.Lock()
@@ -319,6 +322,8 @@ class NoticeStore:
         """Record that the user has seen these steps of a trade."""
         for key in notice_ids:
             self._notices[key] = msgspec.structs.replace(self._notices[key], unread_in="")
+            if self._notices[key].kind != "ask":  # a rule may have answered it for the user
+                self._read_ids.add(key)
             self._mark_unsaved()
 
     def knows(self, notice_id: str) -> bool:
@@ -340,6 +345,7 @@ class NoticeStore:
         while len(self._known_ids) > NOTICES_KNOWN_MAX:
             del self._known_ids[next(iter(self._known_ids))]
         self._notices[notice.id] = notice
+        self._read_ids.discard(notice.id)
         while len(self._notices) > NOTICES_KEPT_MAX:
             counts = Counter(stored.who for stored in self._notices.values())
             oldest = min(
@@ -403,6 +409,15 @@ class NoticeStore:
     def unseen(self) -> list[Notice]:
         """Return the notifications added since the user last viewed them, newest first."""
         return [notice for notice in self.latest() if notice.at_ms > self.seen_ms]
+
+    def _unread(self) -> list[Notice]:
+        """Return the unseen notifications that are current and that the user has not looked up."""
+        return [
+            notice
+            for notice in self.unseen()
+            if not (notice.opened or notice.id in self._read_ids)
+            and not 0 < notice.until_ms < self._clock()
+        ]
 
     async def wait(self, kind: Kind | None = None) -> None:
         """Wait until there is an undelivered notification, of `kind` if that is given."""
@@ -469,14 +484,16 @@ class NoticeStore:
 
         This applies to the messages from the device `who` about the listing `lot` (both in hex).
         """
-        matching = [
-            notice
-            for notice in self._notices.values()
-            if notice.kind == "message" and (notice.who, notice.lot) == (who, lot)
-        ]
+        related = [notice for notice in self.latest() if (notice.who, notice.lot) == (who, lot)]
+        if newly_read := {notice.id for notice in related} - self._read_ids:
+            self._read_ids |= newly_read
+            self._mark_unsaved()
+        matching = [notice for notice in related if notice.kind == "message"]
         if any(not notice.told for notice in matching):
             self._mark_delivered(matching)
             await self.save()
+        elif newly_read:
+            await self.try_save()
 
     async def save(self) -> None:
         """Write any unsaved changes to disk. Raises `LocalError` if the write fails."""
@@ -484,12 +501,14 @@ class NoticeStore:
             if self._is_saved:
                 return
             self._is_saved = True
+            self._read_ids &= self._notices.keys()
             state = _SavedNotices(
                 self._since_ms,
                 self.seen_ms,
                 tuple(self._notices.values()),
                 tuple(self._known_ids),
                 self._steps_since_ms,
+                tuple(sorted(self._read_ids)),
             )
             try:
                 await in_thread(self._file.write, state)

@@ -70,7 +70,9 @@ class ExportRecords:
             yield "messages", self._message_json(stored)
         for person in self._people(trade_parties - self._node.web_of_trust.own):
             yield "people", person
-        for kind, provider in self._own_records.items():
+        # The settings of features come last, next to the node's own.
+        providers = sorted(self._own_records.items(), key=lambda item: item[0] == "settings")
+        for kind, provider in providers:
             provided = provider()
             if isinstance(provided, AsyncIterator):
                 async for record in provided:

@@ -35,7 +35,7 @@ from passby.node.web.trade_view import (
     trade_view,
 )
 from passby.node.web.witness_indicator import WitnessIndicator, witness_indicator
-from passby.protocol.errors import UsageError
+from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 _FORM_STEPS: Final = {
@@ -309,12 +309,10 @@ async def talk_in(visit: RequestContext, found: TradeJson, view: TradeView) -> T
         if view.other_key == candidate["other"] or found["id"] == candidate["trade"]
     )
     if (thread := next(matching, None)) is not None:
-        threads_api = visit.node.threads
-        return (
-            await threads_api.read(thread["id"])
-            if thread["unread"] or thread["unread_steps"]
-            else threads_api.one(thread["id"])
-        )
+        try:
+            return await visit.node.threads.read(thread["id"])
+        except LocalError:  # the disk may be full
+            return visit.node.threads.one(thread["id"])
     leg = found["legs"][0]
     return {
         "id": "",

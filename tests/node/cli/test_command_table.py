@@ -30,7 +30,7 @@ WANTED = (
     " mailbox"
     " trip learn"
     " edit pause resume later repeat repair"
-    " ask messages answer news notify"
+    " ask messages answer news notify testmail"
     " lend buy"
     " totals owed place"
     " start open"

@@ -54,6 +54,8 @@ BY_SCRIPT: Final = {
     ("POST", "/node/devices/seal"): "guests of a host",
     ("POST", "/refills/{id}/fetch"): "owners whose maker is in another area",
     ("POST", "/street/leave"): "members of a community: test_membership_api.py",
+    ("GET", "/account/email"): "needs a mail server: test_email.py",
+    ("POST", "/account/email"): "needs a mail server: test_email.py",
     ("GET", "/arriving"): "guests of a host",
     ("POST", "/hosting/off"): "hosts of guests: browser_hosting.py",
     ("POST", "/hosting/check"): "hosts of guests: browser_hosting.py",
