@@ -13,7 +13,7 @@ from passby.node.api import admin_endpoints
 from passby.node.cli import formatting
 from passby.node.cli.daemon import LOOK_EVERY_S
 from passby.node.cli.discovery_consent import setting_notes
-from passby.node.cli.framework import CommandGroup, Session, clean, command
+from passby.node.cli.framework import CommandGroup, Session, clean, command, command_hooks
 from passby.node.cli.option_parsers import change
 from passby.node.home import _setting_names
 from passby.protocol.errors import LocalError, UsageError
@@ -194,6 +194,9 @@ def _set(session: Session, key: str, value: str) -> None:
         with suppress(LocalError):  # a starting or stopping node reads the file at startup
             admin_endpoints.change_setting(session, key=field, value=value)
     config = home.config()
+    hooks = command_hooks("setting_warnings") if field.startswith(("guests", "certificate")) else ()
+    for warning in (line for hook in hooks for line in hook(session)):
+        session.note(warning)
     shown = _value_text(config, key) or _("not set")
     session.out(
         {key: _value(config, key)}, lambda: [_("{key} is now {value}.", key=key, value=shown)]

@@ -17,6 +17,7 @@ import trio
 
 from passby.node import _wakeups
 from passby.node.api import admin_endpoints
+from passby.node.features.guest_hosting._domain_change import former_site as _former_site
 from passby.node.features.guest_hosting._failover import files as _files
 from passby.node.features.guest_hosting._tunnel import dispatch as _dispatch
 from passby.node.features.guest_hosting.gateway import GuestGateway
@@ -103,14 +104,15 @@ async def _serve(guests: Guests, neighbour: str, port: socket.socket, settings: 
     gateway = GuestGateway(
         guests, neighbour, names, is_open=settings.guests_open, has_board=settings.guests_board
     )
-    app, stopped = gateway.app(), trio.Event()
+    app, stopped = _former_site.FormerSites(gateway.app(), guests.operator, settings), trio.Event()
     host, own_port = port.getsockname()[:2]
 
     async def serve_on(listeners: list[socket.socket]) -> None:
         config = PageServer(names.certificate)
         if domain and names.certificate:
             server = _connections.HttpsServer(app, config, names.certificate.tls())
-            await _dispatch.Dispatcher(guests.operator, domain, server).serve(listeners, stopped)
+            dispatcher = _dispatch.Dispatcher(guests.operator, domain, server, app.tls)
+            await dispatcher.serve(listeners, stopped)
             return
         await _connections.serve(app, config, listeners, stopped.wait)
 

@@ -7,12 +7,13 @@ from typing import TYPE_CHECKING, Final
 from passby.node.manifest import CommandRef, Manifest, WebUi
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
+    from passby.node.cli.framework import Session
     from passby.node.feature import NodeFeature
     from passby.node.home.backup import Backup
     from passby.node.home.data_directory import Home
-    from passby.node.manifest import CompanionProcess
+    from passby.node.manifest import CommandHook, CompanionProcess
 
 
 def _services() -> Sequence[type[NodeFeature]]:
@@ -43,6 +44,16 @@ def _web() -> WebUi:
     )
 
 
+def _command_hooks() -> Mapping[CommandHook, Callable[..., object]]:
+    return {"setting_warnings": _setting_warnings}
+
+
+def _setting_warnings(session: Session) -> list[str]:
+    from passby.node.features.guest_hosting.commands import _setting_warnings
+
+    return _setting_warnings(session)
+
+
 def _on_restore(backup: Backup) -> Backup:
     from passby.node.features.guest_hosting.guest_store import moved_out
 
@@ -60,6 +71,7 @@ FEATURE: Final = Manifest(
     requires=("autostart", "community_node", "mailbox"),
     services=_services,
     commands=(CommandRef("host", "Devices, backup"),),
+    command_hooks=_command_hooks,
     web=_web,
     templates="templates",
     static="static",

@@ -17,6 +17,7 @@ import trio
 from passby.node import _community, _wakeups
 from passby.node.features.community_node import _partner_api, _rpc
 from passby.node.features.guest_hosting._failover import files as _files
+from passby.node.features.guest_hosting._server_warnings import operator as _operator
 from passby.node.home.data_directory import Home
 from passby.node.messages.backup_host import read_kept
 from passby.node.messages.daily_backup import leave_backup
@@ -73,6 +74,7 @@ class OffsiteBackups:
         self._at_risk_since_s: dict[bytes, float] = {}
         self._retry_at_s: dict[tuple[bytes, PeerId], float] = {}
         self._has_failed = False
+        self._warnings = _operator.OperatorWarnings(node)
         self._wakeup = _wakeups.Wakeup()
         self._community.on_backup(self._on_backup)
         network = self._node.network
@@ -149,6 +151,7 @@ class OffsiteBackups:
                         busy.add(partner)
                         nursery.start_soon(forward, partner)
                 await self._update_records()
+                self._warnings.update()
                 await trio.sleep(_PAUSE_S)
                 # A change counts only once its time has come, as after the clock was set back.
                 early_ms = (at_ms for at_ms in self._changed_ms.values() if at_ms > started_ms)
@@ -164,6 +167,7 @@ class OffsiteBackups:
             trio.current_time() + LOOK_EVERY_S if is_unsettled else math.inf,
             started_s + _RECHECK_S,
             *self._retry_at_s.values(),
+            *self._warnings.deadlines_s(),
             *(since_s + _GRACE_S for since_s in waits_since_s),
         )
         return min(at_s for at_s in deadlines_s if at_s > started_s)

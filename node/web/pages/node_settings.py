@@ -88,6 +88,8 @@ _SECTIONS: Final = {"pay_to": "money", "name": "you", "cell": "you", "notify_qui
 """The id of the form that has a setting, which stays open after saving."""
 _LANGUAGES: Final = {"en": "English", "de": "Deutsch"}
 """The available UI languages, mapped from language code to native name."""
+_SERVER_CHECKS: Final = frozenset({"disk", "second copy", "peers", "reach", "mailbox"})
+"""The checks that a guest is not shown, because only their host can act on them."""
 _HOUR_MS: Final = 3_600_000
 _PHONES_AT: Final = "0.0.0.0:4481"
 
@@ -99,6 +101,8 @@ async def node(visit: RequestContext) -> Response:
     # for it.
     with trio.move_on_after(float("inf") if "whole" in visit.query else DOCTOR_WITHIN_S):
         checks = (await visit.node.health.doctor())["checks"]
+    if checks is not None and visit.is_hosted:
+        checks = [check for check in checks if check["name"] not in _SERVER_CHECKS]
     is_discoverable = not visit.is_hosted and visit.node.config().public_discovery
     if checks is not None and not is_discoverable:  # a feature that is off has passed no check
         checks = [check for check in checks if check["name"] != "discovery"]

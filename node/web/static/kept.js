@@ -76,6 +76,12 @@ async function sealedWords(device) {
   return done((await vault("readonly")).get(device));
 }
 
+// Return the keys of all devices whose recovery phrase is stored in this browser.
+export async function devicesWithWords() {
+  const former = Object.keys(localStorage).filter((key) => key.startsWith(FORMER));
+  return [...await done((await vault("readonly")).getAllKeys()), ...former.map((key) => key.slice(FORMER.length))];
+}
+
 export async function areWordsKept(device) {
   return await sealedWords(device) !== undefined;
 }
