@@ -27,6 +27,7 @@ from starlette.types import Message, Receive, Scope, Send
 from passby.node.api.client import Client
 from passby.node.api.route_registration import language_in
 from passby.node.clock import machine_clock
+from passby.node.features._email import unsubscribe as _unsubscribe
 from passby.node.features.community_node.offer_moderation import is_taken_down
 from passby.node.features.guest_hosting import _capacity, _sign_out
 from passby.node.features.guest_hosting._failover import files as _files
@@ -209,6 +210,8 @@ class GuestGateway:
             hint = _("Ask your host for the address that starts with https.")
             message = _("This connection isn't secure.")
             return self._page("error", 403, message=message, hint=hint)
+        if _unsubscribe.PATH.fullmatch(scope["path"]):  # authorised by its token alone
+            return None
         # OwnTracks sends no `Origin` header, and no cookie authorises its requests.
         if _position_recipient(scope) is None and is_foreign(
             scope["method"], headers, None, scheme
@@ -232,6 +235,9 @@ class GuestGateway:
         path = scope["path"]
         if path.startswith("/static/") or path in ("/kept", _files.RECOVERY_PATH):
             await self._own_routes(scope, receive, send)
+            return
+        if unsubscribe_match := _unsubscribe.PATH.fullmatch(path):
+            await self._forward_unsubscribe(unsubscribe_match, scope, receive, send)
             return
         guest = self._sessions.holder(cookies)
         # Forward only GET and HEAD for sign-in links and shared offers. An unauthenticated POST
@@ -327,6 +333,24 @@ class GuestGateway:
     def _rate_limit_anonymous(self, scope: Scope, cookie: str = "") -> None:
         if not self._anonymous_rate_limits.may_try(scope, self._sessions.seen(cookie)):
             raise _RateLimitError(_("Too many requests. Try again in a minute."))
+
+    async def _forward_unsubscribe(
+        self, path_match: re.Match[str], scope: Scope, receive: Receive, send: Send
+    ) -> None:
+        """Forward a valid unsubscribe link to the node of its guest, or of the operator."""
+        cookie = f"passby-{path_match[1]}"
+        if not self._sessions.seen(cookie):
+            self._rate_limit_anonymous(scope)
+        owner = self._seller(path_match[1])
+        if owner is None or not _unsubscribe.is_valid(owner[1], path_match[2]):
+            self._rate_limit_anonymous(scope, cookie)
+            await _unsubscribe.page(self._templates, None)(scope, receive, send)
+            return
+        if not self._guest_rate_limits.take(f"{owner[0]}/unsubscribe", time.monotonic()):
+            raise _RateLimitError(_("Too many requests. Try again in a minute."))
+        if scope["method"] == "POST":
+            scope, receive = _unsubscribe.without_body(scope)
+        await self._proxy.answer(owner[0], path_match[0].encode(), "", scope, receive, send)
 
     async def _forward_position(
         self, cookie: str, scope: Scope, receive: Receive, send: Send
