@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -21,6 +22,7 @@ from passby.node.messages.daily_backup import DailyBackup
 from passby.node.network.interface import RelayUse
 from passby.node.notifications.notice_store import NoticeStore
 from passby.node.notifications.notifier import Notifier
+from passby.node.parsing._time_zones import account as _account_zone
 from passby.node.parsing.region import Region
 from passby.node.participant import Participant
 from passby.node.pictures.peer_transfer import Pictures
@@ -90,6 +92,8 @@ class RunningNode:
         self.spoken = _node_catalogue.NodeCatalogue(self.settings.language)
         """The node's configured language and formats. Updated in place when they change."""
         self.spoken.node_formats = Region(self.settings.country, self.settings.measure)
+        self._time_zone = _account_zone.current()
+        self._time_zone.change(self.settings.time_zone)
         self.on_settings: list[Callable[[Config], None]] = []
         """Callbacks that receive the new settings after each change."""
         self._on_files_edited = Callbacks[Callable[[], None]]()
@@ -97,6 +101,10 @@ class RunningNode:
 
     async def _report_file_edits(self) -> None:
         def report() -> None:
+            # Commands read the zone from the file, and the node must agree with them.
+            with suppress(LocalError):  # for example, the file is being edited
+                if self.config().time_zone != self.settings.time_zone:
+                    self.heed_settings()
             for callback in self._on_files_edited:
                 callback()
 
@@ -108,6 +116,7 @@ class RunningNode:
         self.settings = self.config()
         self.spoken.become(self.settings.language)
         self.spoken.node_formats = Region(self.settings.country, self.settings.measure)
+        self._time_zone.change(self.settings.time_zone)
         for callback in self.on_settings:
             callback(self.settings)
 

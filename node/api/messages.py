@@ -31,6 +31,7 @@ from passby.node.market.listing import ListingWindow
 from passby.node.messages import _deletions, _request_receipts
 from passby.node.messages.message_store import TRANSIENT_KINDS, StoredMessage, is_between_devices
 from passby.node.notifications.notice_store import Notice, NoticeStore
+from passby.node.parsing._time_zones import sent_times as _sent_times
 from passby.node.parsing.bank_transfer import epc_code
 from passby.node.parsing.json_value import Latitude, Longitude, to_jsonable
 from passby.node.participant import Participant
@@ -199,6 +200,8 @@ class MessagesApi(ApiComponent):
         if event := _wording.describe_message(message.body):
             shown["event"] = event
         body.pop("event", None)
+        if text := body.get("text"):
+            body["text"] = _sent_times.localised(text)
         # The conversion drops the fields that are not for the user, such as `reply_key`.
         shown = {**shown, **msgspec.convert(to_jsonable(body), MessageContent)}
         return _chat_photos.with_photo(self._node, held, shown)

@@ -10,6 +10,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree
 from passby.node.cli.option_parsers import moment_option
+from passby.node.parsing._time_zones import sent_times
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.display_formatting import named_day
 from passby.node.parsing.times import local_zone, show_until
@@ -65,7 +66,7 @@ def in_message(text: str | None, return_ms: int | None) -> str | None:
     """Add a return date to the message of a bid, which has no trade to agree on it in yet."""
     if return_ms is None:
         return text
-    wish = _("I’d like to return it by {day}.", day=named_day(return_ms, local_zone()))
+    wish = _("I’d like to return it by {day}.", day=sent_times.stamp(return_ms, local_zone()))
     return f"{wish} {text or ''}".strip()
 
 

@@ -186,16 +186,18 @@ def moment(at_ms: int) -> str:
 
 def _local(at_ms: int) -> datetime | None:
     """Convert Unix milliseconds to local time, or return None if they are beyond the year 9999."""
-    from datetime import UTC, datetime
+    from datetime import datetime
+
+    from passby.node.parsing.times import local_zone
 
     try:
-        return datetime.fromtimestamp(at_ms / 1000, UTC).astimezone()
+        return datetime.fromtimestamp(at_ms / 1000, local_zone())
     except (OverflowError, OSError, ValueError):
         return None
 
 
 def _is_today(at: datetime) -> bool:
-    return (at.year, at.month, at.day) == time.localtime()[:3]
+    return at.date() == at.now(at.tzinfo).date()
 
 
 def day(at_ms: int) -> str:

@@ -31,6 +31,7 @@ from passby.node.home.data_directory import Home, default_path, told_by_environm
 from passby.node.home.shell_quoting import shell_path
 from passby.node.i18n.catalogue import ENGLISH
 from passby.node.manifest import CommandHook, manifests
+from passby.node.parsing._time_zones import account as _account_zone
 from passby.node.parsing.ids import is_id
 from passby.node.parsing.region import Region
 from passby.node.parsing.typed_text import check_decodable, check_length
@@ -556,7 +557,10 @@ def command(name: str, *examples: str) -> Callable[[F], Command]:
                 _silence_logging()
             region = Region.in_home(session.path)
             try:
-                with use_formats(region.neutral() if as_json else region):
+                with (
+                    use_formats(region.neutral() if as_json else region),
+                    _account_zone.selected(session.path),
+                ):
                     return function(session, **given)
             except LocalError as error:
                 error.hint = session.addressed(_(error.hint))

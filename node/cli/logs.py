@@ -15,6 +15,7 @@ import click
 from passby.node.api import admin_endpoints
 from passby.node.cli.framework import Session, clean, command
 from passby.node.daemon.log_files import LogReader
+from passby.node.parsing import times as _times
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
@@ -155,6 +156,7 @@ def _format(record: _Record) -> str:
 
 def _local_time(record: _Record) -> str:
     try:
-        return f"{datetime.fromisoformat(record['timestamp']).astimezone():%Y-%m-%d %H:%M:%S}"
+        at = datetime.fromisoformat(record["timestamp"])
+        return f"{at.astimezone(_times.local_zone()):%Y-%m-%d %H:%M:%S}"
     except (KeyError, TypeError, ValueError, OverflowError):
         return ""

@@ -37,6 +37,7 @@ from passby.node.cli.sentence_routing import (
 from passby.node.cli.unknown_subcommand import is_fallback
 from passby.node.home.data_directory import default_path
 from passby.node.i18n.catalogue import catalogue, system_language
+from passby.node.parsing._time_zones import account as _account_zone
 from passby.node.parsing.region import Region
 from passby.protocol.errors import ChangedError, Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -94,7 +95,9 @@ class Commands(LocalisedCommand, click.Group):
         if direct := direct_command(args):
             return direct
         args = internal_path(args)
-        region = Region.in_home(home.expanduser() if home else default_path())
+        path = home.expanduser() if home else default_path()
+        region = Region.in_home(path)
+        ctx.with_resource(_account_zone.selected(path))
         ctx.with_resource(use_formats(region.neutral() if "--json" in args else region))
         if is_sentence(args):
             from passby.node.cli.sentence_actions import first_reading, last_line

@@ -9,6 +9,7 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager
+from contextvars import copy_context
 from typing import Final
 
 import trio
@@ -21,6 +22,7 @@ from passby.node.daemon.wiring import keep_backups, make_network, make_participa
 from passby.node.home.crash_log import DaemonRuns
 from passby.node.home.data_directory import Home
 from passby.node.home.restore import take_prepared
+from passby.node.parsing._time_zones import account as _account_zone
 from passby.node.storage.database_migration import Upgrade
 from passby.node.storage.writer_thread import open_storage
 from passby.node.trust.witness_policy_file import PolicyFile
@@ -39,11 +41,11 @@ def answering(home: Home) -> Iterator[None]:
     """
     ready: Future[None] = Future()
     done = threading.Event()
-    with home.lock(), ThreadPoolExecutor(1) as executor:
+    with home.lock(), _account_zone.selected(home.path), ThreadPoolExecutor(1) as executor:
         take_prepared(home)
         Upgrade(home.path).run(lambda: None)
         server = executor.submit(
-            trio.run, _serve_offline, home, lambda: ready.set_result(None), done
+            copy_context().run, trio.run, _serve_offline, home, lambda: ready.set_result(None), done
         )
         try:
             wait((ready, server), return_when=FIRST_COMPLETED)

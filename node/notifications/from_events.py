@@ -44,6 +44,7 @@ from passby.node.notifications.notice_store import (
     shortened,
 )
 from passby.node.parsing import _stored_money
+from passby.node.parsing._time_zones import sent_times as _sent_times
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import moment, money_with_sign, show_amount
 from passby.node.parsing.times import local_zone
@@ -474,7 +475,7 @@ class NotificationProducer:
                     price=_stored_money.price(minor, currency),
                     thing=title,
                 )
-                return "price", f"{summary} {note}" if note else summary
+                return "price", f"{summary} {_sent_times.localised(note)}" if note else summary
             case Quote(total_minor=minor, currency=currency):
                 fields = {
                     "who": sender_name,

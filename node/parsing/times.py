@@ -1,6 +1,6 @@
-"""Parse and format points in time and time ranges, and find the machine's time zone.
+"""Parse and format points in time and time ranges, and find the account's time zone.
 
-Callers pass in the current time and the time zone, and `local_zone` returns the machine's zone.
+Callers pass in the current time and the time zone, and `local_zone` returns the account's zone.
 Durations of days, weeks or longer follow the wall clock: "in a week" is the same time of day even
 if daylight saving time ends in between. Hours and minutes are exact.
 """
@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 from zoneinfo import ZoneInfo
 
+from passby.node.parsing._time_zones import account as _account_zone
 from passby.node.parsing.epoch_ms import from_ms, to_ms
 from passby.node.parsing.limits import TYPED_MAX
 from passby.node.parsing.numbers import shown
@@ -58,6 +59,15 @@ _RANGE_HINT: Final = (
 
 
 def local_zone() -> tzinfo:
+    """Return the account's time zone: the setting `time_zone`, or else the machine's zone.
+
+    Outside a node or a command, this is the machine's zone. Do not store the result, because the
+    setting can change while the node runs.
+    """
+    return zone_named(_account_zone.current().name or "") or _system_zone()
+
+
+def _system_zone() -> tzinfo:
     """Return the machine's time zone, or its current UTC offset if the zone cannot be loaded."""
     # /etc/localtime is a link into the tz database or a copy of one of its files: see localtime(5).
     name = os.environ.get("TZ") or "/etc/localtime"

@@ -26,6 +26,7 @@ from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.market.find_lots import is_swapped_only
 from passby.node.messages.trade_encryption import TradeEncryption
+from passby.node.parsing._time_zones import sent_times as _sent_times
 from passby.node.storage import _parties, _trade_signing
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import (
@@ -308,7 +309,9 @@ class TradeService:
         """Return the note attached to a trade entry, or None if this device cannot read one."""
         note = self._encryption.words(record)
         is_proposal = record.entry.body.type == EntryType.PROPOSE
-        return _pickup_note.split(note)[0] if note and is_proposal else note
+        if note and is_proposal:
+            return _sent_times.localised(_pickup_note.split(note)[0])
+        return note
 
     def pickup_ms(self, trade: Trade) -> int | None:
         """Return when the buyer expects to pass by, or None if this device cannot read a time."""

@@ -225,6 +225,13 @@ class RequestContext:
         return self.is_hosted and self.is_owner and self.node.admin.phrase_confirmed.read() is False
 
     @property
+    def _adopts_time_zone(self) -> bool:
+        """Whether this page should report the browser's time zone, for a guest who has none."""
+        is_unset = self.is_hosted and self._whole_node.settings.time_zone is None
+        # Adopting leaves the page, and a form's response could not be opened again.
+        return is_unset and self.holder.scope == "whole" and not self.form
+
+    @property
     def host_origin(self) -> str | None:
         """The origin that a hosted guest's browser used, such as "https://elm-street.example".
 

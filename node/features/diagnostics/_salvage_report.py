@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from typing import Final
 
 from passby.node.home import _state_files, _state_recovery
@@ -10,6 +9,7 @@ from passby.node.home._state import catalogue, database
 from passby.node.home._state.collection import Scope
 from passby.node.home.corrupt_files import FileAside
 from passby.node.home.data_directory import Home
+from passby.node.parsing.times import local_zone, show_moment
 from passby.protocol.i18n import gettext as _
 
 _NAMED_MAX: Final = 5
@@ -42,7 +42,7 @@ def _after_salvage(home: Home) -> str:
             if len(names) <= _NAMED_MAX
             else _("your messages, alerts and other private data")
         )
-        when = time.strftime("%Y-%m-%d %H:%M", time.localtime(copied_ms / 1000))
+        when = show_moment(copied_ms, local_zone())
         sentences.append(
             _(
                 "Recovered from a copy made on {when}: {what}. Later changes may be missing.",

@@ -10,6 +10,7 @@ import shutil
 import socket
 import time
 from contextlib import closing
+from datetime import datetime
 from typing import TYPE_CHECKING, Final
 
 import click
@@ -22,6 +23,7 @@ from passby.node.cli.ledger_findings import report_to_node
 from passby.node.features.diagnostics.ledger_repair_command import SENT_BACK, repair_ledger
 from passby.node.home.port_owner import explain_listen_port_in_use
 from passby.node.home.rollback_guard import own_loss
+from passby.node.parsing import times as _times
 from passby.protocol.errors import (
     DamagedError,
     Exit,
@@ -271,13 +273,13 @@ def _check_clock(home: Home) -> CheckResult:
     )
     ahead_s = latest - time.time()
     if ahead_s <= CLOCK_BEHIND_MAX_S:
-        return _passed("clock", time.strftime("%Y-%m-%d %H:%M:%S %z"))
+        return _passed("clock", datetime.now(_times.local_zone()).strftime("%Y-%m-%d %H:%M:%S %z"))
     return _problem(
         "clock",
         _(
             "the system time is {now}, but files in your data directory are dated"
             " {hours:.1f} h later",
-            now=time.strftime("%Y-%m-%d %H:%M"),
+            now=datetime.now(_times.local_zone()).strftime("%Y-%m-%d %H:%M"),
             hours=ahead_s / 3600,
         ),
         _("correct the clock; `timedatectl set-ntp true` keeps it in sync"),

@@ -21,6 +21,7 @@ from passby.node.features.invitations.api import InvitationsFeature
 from passby.node.network.token_bucket import Buckets
 from passby.node.parsing.times import local_zone
 from passby.node.web import avatars
+from passby.node.web._time_zones import labels as _zone_labels
 from passby.node.web.http_base import SHARED_AT_ONCE, SHARED_PER_MINUTE
 from passby.node.web.lot_view import thing_view
 from passby.node.web.request_context import Path, RequestContext, Slots, host_origin_in
@@ -79,7 +80,12 @@ class InvitationPages:
             found=invite | {"link": None} if is_guest else invite,
             path=request.url.path,
             is_hosted=is_hosted,
-            things=[thing_view(lot, now_ms, zone) for lot in offers],
+            things=[
+                thing_view(lot, now_ms, zone)._replace(
+                    where=_zone_labels.public_deadline(lot["until_ms"], now_ms, zone)
+                )
+                for lot in offers
+            ],
         )
 
     async def _offers(self) -> list[LotJson]:

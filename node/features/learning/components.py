@@ -45,7 +45,6 @@ from passby.node.market.name_classifier import NameClassifier
 from passby.node.notifications.from_events import quoted_title
 from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shortened
 from passby.node.parsing.import_file_helpers import DAMAGED_ZIP
-from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
 from passby.node.storage.trade_index import IndexedTrade
 from passby.protocol.errors import LocalError
@@ -76,7 +75,7 @@ class LearningComponents:
         service.pricing.local_prices = look_up_prices
         items_feature = service.feature(ItemsFeature)
         self.kinds_at_home = KindsAtHome(items_feature.things, classifier)
-        self.next_places = NextPlaces(sensors_feature.sensors, clock, local_zone())
+        self.next_places = NextPlaces(sensors_feature.sensors, clock, zone=None)
         self.searches = searches = OwnSearches(
             home.searched_path,
             node.identity.key,

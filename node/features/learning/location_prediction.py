@@ -18,6 +18,7 @@ from passby.node.clock import Clock
 from passby.node.features.learning.demand_forecast_models import chosen
 from passby.node.features.learning.trained_models import ModelEvaluation
 from passby.node.features.sensors.registry import Sensors
+from passby.node.parsing import times as _times
 from passby.protocol.errors import LocalError
 
 PLACES_EVERY_S: Final = 3600
@@ -143,10 +144,10 @@ class NextPlaces:
     Args:
         sensors: the source of the user's recorded positions.
         clock: returns the current time in Unix milliseconds.
-        zone: this machine's time zone.
+        zone: a fixed time zone, or None to follow the account's.
     """
 
-    def __init__(self, sensors: Sensors, clock: Clock, zone: tzinfo) -> None:
+    def __init__(self, sensors: Sensors, clock: Clock, zone: tzinfo | None) -> None:
         self._sensors = sensors
         self._clock = clock
         self._zone = zone
@@ -165,7 +166,9 @@ class NextPlaces:
 
     async def learn(self) -> None:
         tracks = await self._sensors.tracks()
-        stays = stays_of([point for track in tracks for point in track], self._zone)
+        stays = stays_of(
+            [point for track in tracks for point in track], self._zone or _times.local_zone()
+        )
         self.judged, self._model = await trio.to_thread.run_sync(judged_places, stays)
         self._last = stays[-1] if stays else None
 
@@ -175,7 +178,7 @@ class NextPlaces:
         Cells with a probability below `LIKELY` are omitted. The result is empty if the model does
         not beat the baselines, or if no position is known for the current or previous hour.
         """
-        hour = hour_at(self._clock(), self._zone)
+        hour = hour_at(self._clock(), self._zone or _times.local_zone())
         if self.judged.used != MODEL or self._last is None or hour - self._last.hour > 1:
             return {}
         probabilities = self._model.next(self._last.cell, hour + 1)

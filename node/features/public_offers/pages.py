@@ -25,7 +25,8 @@ from passby.node.features.public_offers.responses import PublicOffer
 from passby.node.home.browser_sessions import BrowserSession
 from passby.node.network.token_bucket import Bucket
 from passby.node.parsing.times import local_zone
-from passby.node.web import formatting, qr_code
+from passby.node.web import qr_code
+from passby.node.web._time_zones import labels as _zone_labels
 from passby.node.web.http_base import FOLDER, SHARED_AT_ONCE, SHARED_PER_MINUTE, SHOWN_OWN
 from passby.node.web.lot_view import drawing_of, thing_view
 from passby.node.web.request_context import Path, RequestContext, Slots
@@ -94,7 +95,7 @@ class SharedPages:
             thing=thing_view(lot, now_ms, zone),
             text=lot["text"] or "",
             owner=lot["author_name"] or _("a neighbour"),
-            until=formatting.until(lot["until_ms"], now_ms, zone),
+            until=_zone_labels.public_deadline(lot["until_ms"], now_ms, zone),
             link=found["link"],
             path=urlsplit(found["link"]).path,
         )

@@ -11,6 +11,7 @@ import logging
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from datetime import UTC
 from email.utils import parsedate_to_datetime
 from functools import partial
 from pathlib import Path
@@ -137,7 +138,8 @@ def wait_of(answer: HttpResponse, now_ms: int) -> int:
         wait_ms = int(retry_after[:9]) * 1000
     else:
         try:
-            wait_ms = int(parsedate_to_datetime(retry_after).timestamp() * 1000) - now_ms
+            at = parsedate_to_datetime(retry_after)  # HTTP's asctime form implies UTC
+            wait_ms = int(at.replace(tzinfo=at.tzinfo or UTC).timestamp() * 1000) - now_ms
         except (ValueError, OverflowError):
             wait_ms = 0
     return min(max(wait_ms, 0), PUSH_AGAIN_MAX_MS)

@@ -42,6 +42,7 @@ from passby.node.features.rides.ride_input import (
 )
 from passby.node.features.rides.track_point_validation import TrackPoint
 from passby.node.features.rides.tracks import moving, read_trips, ways
+from passby.node.parsing import times as _times
 from passby.node.parsing.journey_phrases import has_recurring_days
 from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -345,7 +346,8 @@ def _parse_position(
     if len(rest) == 2:
         heading, speed = (float(part) for part in rest)
         return [latitude, longitude], (heading, speed), last
-    at_ms = int(datetime.fromisoformat(",".join(rest).strip()).timestamp() * 1000)
+    at = datetime.fromisoformat(",".join(rest).strip())
+    at_ms = int(at.replace(tzinfo=at.tzinfo or _times.local_zone()).timestamp() * 1000)
     point = (latitude, longitude, at_ms)
     if last is None:
         return [latitude, longitude], None, point

@@ -14,12 +14,13 @@ from __future__ import annotations
 import math
 import secrets
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
-from datetime import UTC, datetime, time, timedelta, tzinfo
+from datetime import datetime, time, timedelta, tzinfo
 from pathlib import Path
 from typing import Final
 
 import msgspec
 
+from passby.geo import commute_detection as _commute_detection
 from passby.geo.book_index import EVERYTHING
 from passby.geo.book_lots import BookLot
 from passby.geo.cells import topics_around
@@ -35,6 +36,7 @@ from passby.node.features.rides.ride import Ride
 from passby.node.home.atomic_files import PrivateFile, PrivateList
 from passby.node.market.limits import EXPIRE_EVERY_S
 from passby.node.market.market import Market
+from passby.node.parsing._time_zones import account as _account_zone
 from passby.node.parsing.times import local_zone
 from passby.node.trade.price_negotiation import MeetingPlace
 from passby.protocol.errors import UsageError
@@ -58,6 +60,9 @@ This covers five months of travel to work and back.
 """
 _HOUR_MS: Final = 3_600_000
 _DAY_MS: Final = 24 * _HOUR_MS
+_DAY_MIN: Final = 24 * 60
+_DATE_LINE_MIN: Final = -630
+"""The UTC offset in minutes that separates Hawaii (-10:00) from New Zealand's summer (+13:00)."""
 
 
 class Stop(msgspec.Struct, frozen=True):
@@ -89,6 +94,22 @@ class OwnWays(msgspec.Struct, frozen=True):
     commutes: tuple[Commute, ...] = ()
     seen: tuple[Commute, ...] = ()
     ends: tuple[tuple[Fix, Fix], ...] = ()
+
+
+def _in_zone(commute: Commute, zone: tzinfo) -> Commute:
+    """Return a commute with its weekdays and departure in `zone`, wherever it was learnt.
+
+    Its track starts within `ABOUT_MIN` of its departure, which reveals the offset that it has.
+    """
+    start_ms = commute.track[0][2]
+    offset = datetime.fromtimestamp(start_ms / 1000, zone).utcoffset() or timedelta()
+    learnt_min = (commute.minute - start_ms // _MINUTE_MS - _DATE_LINE_MIN) % _DAY_MIN
+    shift_min = offset // timedelta(minutes=1) - (learnt_min + _DATE_LINE_MIN)
+    if min(shift_min % _DAY_MIN, -shift_min % _DAY_MIN) < _commute_detection.ABOUT_MIN:
+        return commute
+    days, minute = divmod(commute.minute + shift_min, _DAY_MIN)
+    weekdays = tuple(sorted((weekday + days) % 7 for weekday in commute.weekdays))
+    return msgspec.structs.replace(commute, weekdays=weekdays, minute=minute)
 
 
 class Rides:
@@ -135,6 +156,7 @@ class Rides:
         self.on_over = Callbacks[Callable[[Ride], Awaitable[None]]]()
         """Async callbacks for each finished route that has listings, awaited before its removal."""
         market.on_lot(self._on_new_listing)
+        _account_zone.current().on_changed.append(lambda: self.invalidate(""))
 
     def know_places(self, places: Callable[[], Mapping[bytes, MeetingPlace]]) -> None:
         """Set the function that returns the exact locations shared by sellers, by listing ID."""
@@ -382,7 +404,7 @@ class Rides:
 
     def commutes(self) -> Sequence[Commute]:
         """Return the commutes learnt from imported and automatic trips, without duplicates."""
-        stored = self._file.read()
+        stored = self._in_local_time(self._file.read())
         automatic = (
             commute
             for commute in stored.seen
@@ -458,13 +480,21 @@ class Rides:
         """Return the contents of the routes file without the finished routes."""
         stored, now_ms = self._file.read(), self._clock()
         rides = tuple(ride for ride in stored.rides if self.times_ms(ride)[1] >= now_ms)
-        return msgspec.structs.replace(stored, rides=rides)
+        return msgspec.structs.replace(self._in_local_time(stored), rides=rides)
+
+    def _in_local_time(self, stored: OwnWays) -> OwnWays:
+        """Convert the commutes that were learnt in another time zone."""
+        commutes, seen = (
+            tuple(_in_zone(commute, self._zone or local_zone()) for commute in learnt)
+            for learnt in (stored.commutes, stored.seen)
+        )
+        return msgspec.structs.replace(stored, commutes=commutes, seen=seen)
 
     def _save_rides(self, rides: tuple[Ride, ...]) -> None:
         self._file.write(msgspec.structs.replace(self._current(), rides=rides))
 
     def _weekday_and_minute(self, at_ms: int) -> tuple[int, int]:
-        local_time = datetime.fromtimestamp(at_ms / 1000, UTC).astimezone(self._zone)
+        local_time = datetime.fromtimestamp(at_ms / 1000, self._zone or local_zone())
         return local_time.weekday(), local_time.hour * 60 + local_time.minute
 
     def _commute_rides(

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime, tzinfo
 from typing import Any, Final
 
+from passby.node.parsing import times as _times
 from passby.node.parsing.calendar_words import MONTHS
 
 TrackPoint = tuple[float, float, int]
@@ -100,7 +101,8 @@ def _month_number(name: str) -> int:
 
 def _to_unix_ms(moment: datetime, tz: tzinfo | None) -> int:
     """Convert a datetime to Unix milliseconds, assuming the zone `tz` if it is naive."""
-    return int((moment if moment.tzinfo else moment.replace(tzinfo=tz)).timestamp() * 1000)
+    aware = moment if moment.tzinfo else moment.replace(tzinfo=tz or _times.local_zone())
+    return int(aware.timestamp() * 1000)
 
 
 def _epoch_to_ms(number: float) -> int:

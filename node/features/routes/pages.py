@@ -23,6 +23,7 @@ from passby.node.features.saved_searches.api import SavedSearchesFeature
 from passby.node.home.named_places import TypedPlace
 from passby.node.parsing.listing_types import ListingDraft
 from passby.node.web import _place_picker, formatting
+from passby.node.web._time_zones import saved_times as _saved_times
 from passby.node.web.home_page_rows import HomeRow, HomeStep
 from passby.node.web.http_base import SHOWN_NEAR, SHOWN_SOON
 from passby.node.web.listing_form_preview import preview_form
@@ -324,6 +325,17 @@ async def _routes_link(context: RequestContext) -> Markup:
     return context.piece("routes_link", names=[saved["name"] for saved in routes])
 
 
+async def _saved_times_slot(visit: RequestContext) -> list[_saved_times.SavedTime]:
+    return [
+        _saved_times.SavedTime(
+            saved["name"],
+            f"/routes/{saved['id']}/edit",
+            schedule_text(saved["weekdays"], saved["depart_minute"], saved["return_minute"]),
+        )
+        for saved in (await visit.node.feature(RoutesFeature).every())["routes"]
+    ]
+
+
 PATHS: Final[list[Path]] = [
     ("GET", "/routes", _routes_page),
     ("POST", "/routes", _add_route),
@@ -337,6 +349,7 @@ PATHS: Final[list[Path]] = [
     ("POST", "/routes/{id}/publish", _publish),
 ]
 SLOTS: Final[Slots] = {
+    "saved-times": _saved_times_slot,
     "home": _home_rows,
     "home_links": _routes_link,
     "look-on-the-way": _routes_link,

@@ -24,10 +24,10 @@ from passby.node.api.limits import ANSWER_AWAITED_MAX_S
 from passby.node.api.messages import BidBody, MessagesApi
 from passby.node.api.trades import ProposeBody, TradesApi
 from passby.node.features.routes.matching import Pickup
-from passby.node.features.routes.wording import passing_text
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.market.listing_edit_entries import first_id
 from passby.node.notifications.notice_store import NoticeStore, notice_id
+from passby.node.parsing._time_zones import sent_times as _sent_times
 from passby.node.parsing.json_value import HexText
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
@@ -69,7 +69,7 @@ class PendingBid(msgspec.Struct, frozen=True):
 def _passing_message(passing_ms: int) -> str:
     return _(
         "I'll be passing by on {when} and could pick it up then.",
-        when=passing_text(passing_ms, local_zone()),
+        when=_sent_times.stamp(passing_ms, local_zone(), is_estimate=True),
     )
 
 

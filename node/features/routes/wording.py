@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import time
+import calendar
 from collections.abc import Sequence
 from datetime import datetime, tzinfo
 from typing import Final
@@ -19,7 +19,7 @@ _PASSING_STEP_MS: Final = 5 * 60_000
 
 def weekday_name(weekday: int) -> str:
     """Return the translated name of a weekday. Monday is 0."""
-    return _(time.strftime("%A", (2024, 1, 1 + weekday, 0, 0, 0, weekday, 1 + weekday, 0)))
+    return _(calendar.day_name[weekday])
 
 
 def days_text(weekdays: Sequence[int]) -> str:

@@ -37,7 +37,8 @@ def make_parts(service: Service) -> tuple[Sensors, SensorSources, RuleDrafts, Co
     node, home, config = service.participant, Home(service.home), service.config()
     things = service.feature(ItemsFeature).things
     sensors = Sensors(home.series_path, node.clock)
-    name, zone = node.chains.author.hex()[:12], local_zone()
+    name = node.chains.author.hex()[:12]
+    zone = None  # follow the account's time zone, which can change
     sources = SensorSources(
         home.path / "sources.json",
         sensors,

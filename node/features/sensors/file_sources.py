@@ -18,6 +18,7 @@ from passby.node.features.sensors.data_limits import POSITIONS_KEPT_S, RAW_KEPT_
 from passby.node.features.sensors.mqtt_message_parser import MessageParser, Told
 from passby.node.features.sensors.obd_logs import CarLog, log_titles
 from passby.node.features.sensors.reading_types import SensorReading
+from passby.node.parsing import times as _times
 
 FILES_MAX: Final = 500
 """Maximum number of files followed in a folder, preferring the newest.
@@ -132,7 +133,7 @@ class FollowedFiles:
         zone: the time zone for times that have none.
     """
 
-    def __init__(self, path: Path, topics: MessageParser, zone: tzinfo) -> None:
+    def __init__(self, path: Path, topics: MessageParser, zone: tzinfo | None) -> None:
         self._path = path
         self._parser = topics
         self._zone = zone
@@ -179,7 +180,9 @@ class FollowedFiles:
                 file.is_begun = True
                 titles = log_titles(line)
                 if titles is not None:
-                    file.log = CarLog(source, file.path.name, titles, self._zone)
+                    file.log = CarLog(
+                        source, file.path.name, titles, self._zone or _times.local_zone()
+                    )
                     continue
             if file.log is None:
                 yield from self._parser.read(source, line.encode(), now_ms, retained=file.is_first)

@@ -41,6 +41,7 @@ from passby.node.features.sensors.value_parsing import (
     number_in,
     with_unit,
 )
+from passby.node.parsing import times as _times
 from passby.protocol.errors import RemoteError
 from passby.protocol.limits import AT_MS_MAX
 
@@ -59,7 +60,7 @@ class MessageParser:
         zone: the time zone for devices that report local times without a zone.
     """
 
-    def __init__(self, zone: tzinfo) -> None:
+    def __init__(self, zone: tzinfo | None) -> None:
         self._zone = zone
         self._announced: OrderedDict[str, dict[str, Announced]] = OrderedDict()
         """The sensors announced through Home Assistant discovery, by state topic and sensor name.
@@ -112,7 +113,7 @@ class MessageParser:
             )
             return () if is_housekeeping else zigbee2mqtt(topic, document)
         if topic.endswith(("/SENSOR", "/STATUS10", "/STATUS8")):
-            return tasmota(topic, document, self._zone)
+            return tasmota(topic, document, self._zone or _times.local_zone())
         if isinstance(document, list) and document and isinstance(document[0], Mapping):
             return senml(topic, document, now_ms)
         if isinstance(document, Mapping):

@@ -14,6 +14,7 @@ from passby.node.features.vacation_mode.api import VacationModeFeature
 from passby.node.features.vacation_mode.responses import AbsenceJson
 from passby.node.parsing.times import parse_until, parse_window, to_ms
 from passby.node.web import formatting
+from passby.node.web._time_zones import saved_times as _saved_times
 from passby.node.web.listing_form_reader import picked_ms
 from passby.node.web.picker_values import date_value, last_day_value
 from passby.node.web.request_context import Path, RequestContext, Slots
@@ -117,12 +118,21 @@ async def _row_slot(visit: RequestContext) -> Markup:
     return visit.piece("away_row", days=await visit.node.feature(VacationModeFeature).show())
 
 
+async def _saved_times_slot(visit: RequestContext) -> list[_saved_times.SavedTime]:
+    days = await visit.node.feature(VacationModeFeature).show()
+    ends_ms = {_("Holiday mode starts"): days["from_ms"], _("Holiday mode ends"): days["until_ms"]}
+    return [
+        _saved_times.SavedTime(title, "/away", at_ms) for title, at_ms in ends_ms.items() if at_ms
+    ]
+
+
 PATHS: Final[list[Path]] = [
     ("GET", "/away", away),
     ("POST", "/away", go),
     ("POST", "/away/back", back),
 ]
 SLOTS: Final[Slots] = {
+    "saved-times": _saved_times_slot,
     "home_top": _banner_slot,
     "home_ways": _row_slot,
     "things-offers": partial(_banner_slot, if_scheduled=True),

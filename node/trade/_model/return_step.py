@@ -89,11 +89,14 @@ def _notes(agreement: Agreement, me: bytes, name_of: Callable[[bytes], str]) -> 
 
 
 def _describe(body: EventBody) -> str:
-    if not isinstance(body, ReturnDate):
-        return ""
+    return sentence(body, _day(body.until_ms)) if isinstance(body, ReturnDate) else ""
+
+
+def sentence(body: ReturnDate, day: str) -> str:
+    """Describe the event, given the text for its date."""
     if body.action == "accept":
-        return _("Agreed return date: {day}", day=_day(body.until_ms))
-    return _("Suggested return date: {day}", day=_day(body.until_ms))
+        return _("Agreed return date: {day}", day=day)
+    return _("Suggested return date: {day}", day=day)
 
 
 DISPLAY: Final = Display(_prompts, _notes, _describe)

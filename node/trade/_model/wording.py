@@ -7,7 +7,9 @@ from datetime import tzinfo
 
 from passby.node._trade_status import STATUSES
 from passby.node.parsing._stored_money import money
+from passby.node.parsing._time_zones import sent_times
 from passby.node.parsing.display_formatting import named_day
+from passby.node.trade._model import return_step
 from passby.node.trade._model.agreement import Agreement
 from passby.node.trade._model.facts import Availability
 from passby.node.trade._model.steps import STEPS
@@ -19,6 +21,7 @@ from passby.protocol._trade_events import (
     NewDate,
     PaymentClaim,
     Refund,
+    ReturnDate,
     bodies_in,
     to_message,
 )
@@ -43,7 +46,10 @@ def describe_message(content: MessageBody) -> str:
 
 def date_text(until_ms: int, zone: tzinfo, *, is_yes: bool, is_loan: bool) -> str:
     """Return a chat message that proposes a new handover or return date, or agrees to one."""
-    day = named_day(until_ms, zone)
+    return _date_sentence(named_day(until_ms, zone), is_yes=is_yes, is_loan=is_loan)
+
+
+def _date_sentence(day: str, *, is_yes: bool, is_loan: bool) -> str:
     if is_yes:
         return _("Yes, {day} suits me.", day=day)
     if is_loan:
@@ -62,9 +68,12 @@ def message_text(
             is_yes = any(
                 other != party and at_ms == body.until_ms for other, at_ms in dates.asked.items()
             )
-            text = date_text(body.until_ms, zone, is_yes=is_yes, is_loan=bool(dates.back_by_ms))
+            day = sent_times.stamp(body.until_ms, zone)
+            text = _date_sentence(day, is_yes=is_yes, is_loan=bool(dates.back_by_ms))
             combined = f"{text} {typed}".strip()
             return combined if len(combined) <= TEXT_MAX else typed
+        case ReturnDate():
+            return return_step.sentence(body, sent_times.stamp(body.until_ms, zone))
         case PaymentClaim():
             sums = (money(debt.minor, debt.currency) for debt in agreement.payments_by(party))
             return typed or _("I have paid {money}.", money=_(" and ").join(sums))

@@ -22,12 +22,13 @@ from passby.node.api.listing_types import LotJson, OfferTerms
 from passby.node.api.lots import OwnAnswer
 from passby.node.api.trade_types import TradeJson
 from passby.node.market.deposit_note import without_deposit_note
-from passby.node.parsing.display_formatting import named_day
+from passby.node.parsing._time_zones import sent_times as _sent_times
 from passby.node.parsing.sentence_to_lot import lent_until_ms
 from passby.node.parsing.times import parse_until
 from passby.node.trade import _pickup_price
 from passby.node.trade.limits import QUOTE_FOR_S
 from passby.node.web import _purchase_notice, formatting, terms_panels
+from passby.node.web import picker_values as _picker_values
 from passby.node.web.http_base import SHOWN_ENDED, SHOWN_NEW
 from passby.node.web.listing_form_reader import picked_ms
 from passby.node.web.lot_timeline import tally_of
@@ -130,7 +131,7 @@ async def ask(visit: RequestContext) -> Response:
         return visit.redirect(f"/thing/{lot['id']}#offers")
     body: dict[str, Any] = {"lot": lot["id"], "amount": amount, "text": text, **seen}
     if pickup_ms > visit.now_ms:  # it may have passed since the page was loaded
-        pickup_text = formatting.moment(pickup_ms, visit.now_ms, visit.zone)
+        pickup_text = _sent_times.stamp(pickup_ms, visit.zone)
         body["text"] = f"{_('I can pick it up {day}.', day=pickup_text)} {text or ''}".strip()
         shown_minor = total_at(lot if snapshot is None else snapshot.lot(), amount, pickup_ms)
         chains, version = visit.node.participant.chains, bytes.fromhex(lot["entry"])
@@ -149,7 +150,7 @@ def _with_return_date(visit: RequestContext, text: str | None, return_ms: int | 
     """Add a return date to the message of a bid, which has no trade to agree on it in yet."""
     if return_ms is None:
         return text
-    wish = _("I’d like to return it by {day}.", day=named_day(return_ms, visit.zone))
+    wish = _("I’d like to return it by {day}.", day=_sent_times.stamp(return_ms, visit.zone))
     return f"{wish} {text or ''}".strip()
 
 
@@ -360,7 +361,8 @@ async def _render_listing(visit: RequestContext, lot: LotJson) -> Response:
         posted=own_lot.posted_on(visit, lot),
         loan=loan_terms(lot, visit.now_ms, visit.zone),
         loan_s=lot["lent_s"],
-        loan_due_ms=lent_until_ms(lot, visit.now_ms),
+        loan_due=_picker_values.datetime_value(lent_until_ms(lot, visit.now_ms), visit.zone),
+        utc_offset_ms=formatting.offset_ms(visit.now_ms, visit.zone),
         total=_total_text(lot, much.usual if much else lot["remaining"], visit.now_ms),
         today=f"{datetime.fromtimestamp(visit.now_ms / 1000, visit.zone):%Y-%m-%d}",
         is_reserved=lot["reserved"] > 0

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Mapping
+from datetime import datetime
 from random import sample
 from typing import Final, NamedTuple
 
@@ -17,6 +17,7 @@ from passby.node.home.pending_recovery_phrase import WORDS
 from passby.node.parsing.word_table_loader import lines_of, tables
 from passby.node.trust.invite_link import seal_link, shown_seal
 from passby.node.web import _place_picker, formatting, qr_code
+from passby.node.web._time_zones import labels as _zone_labels
 from passby.node.web.pages import restore
 from passby.node.web.request_context import Path, RequestContext
 from passby.protocol.errors import Exit, LocalError, UsageError
@@ -133,6 +134,7 @@ async def node(visit: RequestContext) -> Response:
         done=visit.query.get("done", ""),
         rows=await visit.render_slot("node"),
         more_settings=await visit.render_slot("settings"),
+        time_zone=_zone_labels.label(visit.zone),
         languages=list(_LANGUAGES.items()),
     )
 
@@ -260,7 +262,7 @@ async def copy(visit: RequestContext) -> Response:
     if visit.request.headers.get("if-none-match") == etag:
         return Response(status_code=304)
     data = (await visit.node.admin.backup()).body
-    name = f"passby-{time.strftime('%Y-%m-%d')}.backup"
+    name = f"passby-{datetime.now(visit.zone):%Y-%m-%d}.backup"
     headers = {
         "Content-Disposition": f'attachment; filename="{name}"',
         "Cache-Control": "no-store",

@@ -13,6 +13,7 @@ import trio
 from starlette.responses import JSONResponse, Response
 
 from passby.node import _community
+from passby.node.parsing import times as _times
 from passby.node.web import _own_trade
 from passby.node.web.http_base import FOLDER
 from passby.node.web.pickup_details import PickupDetails, full_time, is_upcoming, pickup_details
@@ -78,6 +79,7 @@ async def _offline_copy(visit: RequestContext) -> Response:
             visit.holder.id,
             current_language(),
             visit.theme,
+            str(zlib.crc32(_times.zone_name(visit.zone).encode())),
             str(visit.now_ms // _DAY_MS),
             _links_version(visit),
         )

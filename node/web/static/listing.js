@@ -49,9 +49,11 @@
   const hint = document.getElementById("late-hint");
   const follow = () => {
     const { day, time, return_day: returnDay } = hint.closest("form").elements;
-    const pickupMs = day?.value ? Date.parse(`${day.value}T${time.value || "00:00"}`) : Date.now();
-    const dueMs = Number(hint.dataset.dueMs) || pickupMs + hint.dataset.periodS * 1000;
-    hint.hidden = !(Date.parse(`${returnDay.value}T23:59`) > dueMs);
+    // Compare the account's wall-clock times as if they were UTC. The browser's zone may differ.
+    const { due, offsetMs, periodS } = hint.dataset;
+    const pickupMs = day?.value ? Date.parse(`${day.value}T${time.value || "00:00"}Z`) : Date.now() + Number(offsetMs);
+    const dueMs = due ? Date.parse(`${due}Z`) : pickupMs + periodS * 1000;
+    hint.hidden = !(Date.parse(`${returnDay.value}T23:59Z`) > dueMs);
   };
   hint?.closest("form").addEventListener("input", follow);
   if (hint) addEventListener("pageshow", follow);

@@ -24,6 +24,7 @@ from hashlib import sha256
 from typing import Any, Final
 
 from passby.node.features.items.standards.gs1_keys import canonical_link
+from passby.node.parsing import times as _times
 from passby.node.parsing.word_table_loader import lines_of, tables
 
 _TABLES: Final = tables(__file__)
@@ -177,7 +178,8 @@ def _element_name(name: str) -> str:
 def _normalise_time(text: str) -> str:
     """Convert an ISO 8601 time to UTC, rounded to the millisecond. Other text is unchanged."""
     try:
-        moment = datetime.fromisoformat(text).astimezone(UTC)
+        moment = datetime.fromisoformat(text)
+        moment = moment.replace(tzinfo=moment.tzinfo or _times.local_zone()).astimezone(UTC)
         remainder = timedelta(microseconds=moment.microsecond % 1000)
         moment += _MS - remainder if remainder * 2 >= _MS else -remainder
     except (ValueError, OverflowError):

@@ -67,7 +67,7 @@ async def test_no_route_point_or_position_is_sent_to_peers(driver, seller, sent)
 
     # Positive control: the scan finds an encrypted message and the cell of the seller's offer.
     offer_cell = cell_at(*ROADSIDE.values())
-    assert b"passing by on Monday" in sent
+    assert b"passing by on " in sent
     assert offer_cell.to_bytes(8, "big") in sent
     secrets = [b"Secret place", b"Unpublished search", route.encode(), token["password"].encode()]
     for point in (START, VIA, END, POSITION, IN_BROWSER, IN_OWNTRACKS):

@@ -1,0 +1,1 @@
+"""The time zone in which an account reads and writes times."""

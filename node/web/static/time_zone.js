@@ -1,0 +1,23 @@
+// Offers the browser's time zone in Settings, and reports it for a guest who has none yet.
+"use strict";
+
+{
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const button = document.querySelector("#device-zone button");
+
+  const adopt = async () => {
+    const body = new URLSearchParams({ time_zone: zone });
+    const response = await fetch("/node/time-zone/adopt", { method: "POST", body });
+    if (response.status !== 200) return;
+    const next = location.pathname + location.search + location.hash;
+    location.replace(`${(await response.json()).path}?${new URLSearchParams({ next })}`);
+  };
+
+  if (zone && !button) {
+    adopt().catch(() => {}); // offline: the next page tries again
+  } else if (zone && zone !== button.value) {
+    button.value = zone;
+    button.querySelector("[data-city]").textContent = zone.split("/").pop().replaceAll("_", " ");
+    button.form.hidden = false;
+  }
+}
