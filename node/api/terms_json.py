@@ -13,6 +13,7 @@ from passby.node.api.terms_types import (
     PriceOfferJson,
 )
 from passby.node.market.listing_edit_entries import first_id
+from passby.node.parsing._time_zones import sent_times as _sent_times
 from passby.node.parsing.display_formatting import money_with_sign
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import priced_in, terms_in
@@ -62,7 +63,7 @@ def price_offer_json(node: Participant, offer: PriceOffer) -> PriceOfferJson:
         "asking_minor": min(listing.price.total_minor(price.amount, node.clock()), AMOUNT_MAX),
         "lent_s": listing.lent_s,
         "deposit_minor": listing.deposit_minor if listing.lent_s else None,
-        "text": price.text,
+        "text": price.text and _sent_times.localised(price.text),
         "handover_until_ms": offer.handover_until_ms,
         "valid_until_ms": price.valid_until_ms if isinstance(price, Quote) else None,
         "trade": offer.request.id.hex() if offer.request else None,

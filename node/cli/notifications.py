@@ -16,6 +16,8 @@ from passby.node.cli.option_parsers import change
 from passby.node.cli.quotes import answer_lines
 from passby.node.cli.render_lots import listed_by, named, price_of
 from passby.node.cli.resolve_names import which
+from passby.node.parsing import times as _times
+from passby.node.parsing._time_zones import sent_times as _sent_times
 from passby.protocol.errors import Exit, RefusedError
 from passby.protocol.i18n import gettext as _
 
@@ -173,7 +175,8 @@ _REMINDER_INTERVAL_MS: Final = 86_400_000
 def remind_command(session: Session, *, words: tuple[str, ...]) -> None:
     """Send the other party a friendly reminder that it's their turn."""
     trade = api.get_trade(session, which(session, "remind", words))
-    recipient, text = reminder_for(trade)
+    recipient, sent_text = reminder_for(trade)
+    text = _sent_times.localised(sent_text)
     if (
         last_ms := _last_sent_ms(trade, text)
     ) and formatting.now_ms() - last_ms < _REMINDER_INTERVAL_MS:
@@ -191,7 +194,7 @@ def remind_command(session: Session, *, words: tuple[str, ...]) -> None:
     if session.can_ask:
         click.echo(_("To {name}: {text}", name=recipient, text=text))
         agree(_("Send this reminder?"), default=True)
-    response = api.trade_step(session, trade["id"], "say", {"text": text})
+    response = api.trade_step(session, trade["id"], "say", {"text": sent_text})
     session.out(response, lambda: [_sent_line.describe(response, recipient, text)])
 
 
@@ -215,7 +218,8 @@ def reminder_for(trade: TradeJson) -> tuple[str, str]:
     payable = [] if is_payment_on_hold(trade) else trade["legs"]
     unpaid = [owed for owed in payable if is_owed(owed) and unpaid_minor(trade, owed)]
     if step == "return" and leg["back_by_ms"]:
-        recipient, day = _name(awaited[step]), formatting.hour(leg["back_by_ms"])
+        recipient = _name(awaited[step])
+        day = _sent_times.stamp(leg["back_by_ms"], _times.local_zone())
         text = _(
             "Hi {name}, just a reminder about “{thing}”. We agreed that you'd return it by {day}.",
             name=recipient,

@@ -65,6 +65,8 @@ from passby.node.cli.trade_prompts import (
 )
 from passby.node.cli.trade_state_text import day, day_to_agree
 from passby.node.cli.trades import tell
+from passby.node.parsing import times as _times
+from passby.node.parsing._time_zones import sent_times as _sent_times
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import Exit, LocalError, RecalledError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
@@ -658,7 +660,7 @@ def later_command(
         until_ms = pending_request["until_ms"] if pending_request and agrees else until_ms
         body["until_ms"] = until_ms
         if why and not text:
-            placeholders = {"day": day(until_ms), "why": why}
+            placeholders = {"day": _sent_times.stamp(until_ms, _times.local_zone()), "why": why}
             body["text"] = (
                 _("Yes, by {day}. {why}", **placeholders)
                 if agrees

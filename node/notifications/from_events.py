@@ -462,7 +462,7 @@ class NotificationProducer:
                     "Message from {who} about {thing}: {text}",
                     who=sender_name,
                     thing=title,
-                    text=text,
+                    text=_sent_times.localised(text),
                 )
             case MessageText() if self._is_late_address(message):
                 return "message", _(

@@ -49,6 +49,7 @@ from passby.node.lab.simulate.random_user import (
     PossibleStep,
     RandomPerson,
 )
+from passby.node.parsing._time_zones import account as _account_zone
 from passby.node.parsing.json_value import Json
 from passby.node.storage.writer_thread import InlineStorage
 from passby.node.trust.witness_key import WitnessGuard
@@ -271,7 +272,11 @@ class VirtualHome:
         home = Home.open(self._home.path)
         config, network = home.config(), self._world.node(self.name)
         storage = InlineStorage(self.store, home.ledger_key().public)
-        with self._scope, closing(WitnessGuard(home, ())) as guard:
+        with (
+            self._scope,
+            _account_zone.selected(home.path),
+            closing(WitnessGuard(home, ())) as guard,
+        ):
             node = make_participant(
                 home,
                 config,

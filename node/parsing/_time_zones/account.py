@@ -50,9 +50,9 @@ def current() -> AccountZone:
 
 
 @contextmanager
-def selected(home: Path) -> Iterator[None]:
-    """Use the time zone of the data directory `home` within the block."""
-    token = _selected.set(AccountZone(home))
+def selected(account: AccountZone | Path) -> Iterator[None]:
+    """Use the time zone of a running node, or of a data directory, within the block."""
+    token = _selected.set(account if isinstance(account, AccountZone) else AccountZone(account))
     try:
         yield
     finally:
