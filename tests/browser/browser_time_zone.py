@@ -67,14 +67,12 @@ def test_a_guest_adopts_the_time_zone_of_the_phone_once_and_can_change_it(browse
             expect(row.locator("p")).to_contain_text(["at 03:00", "at 10:00"])
         expect(page.locator("main li")).to_contain_text(["Monday at 07:30", "22:00-07:00"])
         check_layout(page)
-        page.screenshot(path="/tmp/zone/a.png", full_page=True)
         page.get_by_role("link", name="Continue").click()
         page.get_by_text("Check your saved times.").wait_for()
         assert guest.post("/node/time-zone/adopt", time_zone="Asia/Tokyo").status == 204
         assert home.config().time_zone == "America/Phoenix"
 
         page.goto(f"{guest.origin}/node")
-        page.screenshot(path="/tmp/zone/b.png")
         page.get_by_role("link", name="Time zone").click()
         page.get_by_label("Choose a city in your time zone").select_option(label="Tokyo")
         page.get_by_role("button", name="Save").click()
@@ -85,7 +83,6 @@ def test_a_guest_adopts_the_time_zone_of_the_phone_once_and_can_change_it(browse
         use_device = page.get_by_role("button", name="Use this device’s time zone (Phoenix)")
         use_device.wait_for()
         check_layout(page)
-        page.screenshot(path="/tmp/zone/c.png")
         use_device.click()
         page.get_by_role("heading", name="Your time zone is now Phoenix").wait_for()
     (leg,) = ada.node("Dana").call("GET", f"/v1/trades/{trade}")["legs"]

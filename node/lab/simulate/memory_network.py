@@ -44,6 +44,7 @@ from passby.node.network.interface import (
     serve_stream,
 )
 from passby.node.network.reconnect import Redialler
+from passby.node.parsing._time_zones import account as _account_zone
 from passby.protocol.discovery_messages import peer_in
 from passby.protocol.errors import Code, LocalError, RemoteError, UsageError
 from passby.protocol.limits import GOSSIP_BUNDLE_MAX
@@ -151,6 +152,7 @@ class MemoryNetwork:
         self.links: dict[PeerId, _MemoryConnection] = {}
         self.topics: set[str] = set()
         self._handlers: dict[str, StreamHandler] = {}
+        self._time_zone = _account_zone.current()
         self._judge: Judge | None = None
         self._standing = self.gate.standing
         self._seen = SeenMessages()
@@ -395,13 +397,16 @@ class MemoryNetwork:
 
     async def _serve(self, stream: MemoryStream) -> None:
         try:
-            await serve_stream(stream, self._handlers[stream.protocol], self.penalise)
+            # This task has inherited the context of the node that opened the stream.
+            with _account_zone.selected(self._time_zone):
+                await serve_stream(stream, self._handlers[stream.protocol], self.penalise)
         finally:
             self._serving[stream.peer] -= 1
 
     def handle(self, protocol: str, handler: StreamHandler) -> None:
         """Register the handler for inbound streams of `protocol`."""
         self._handlers[protocol] = handler
+        self._time_zone = _account_zone.current()
 
     # --- Gossip ----------------------------------------------------------------------------------
 

@@ -6,6 +6,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 from tests.node.features.guest_hosting.guest_browser import GuestBrowser
+from tests.node.features.guest_hosting.workers.test_worker import host as host  # noqa: PLC0414
 from tests.node.web.browsers import CELL
 from tests.node.web.http_client import open_sign_in_link
 from tests.shell import run_passby
@@ -40,18 +41,18 @@ def shows(text, at, zone):
 
 
 @pytest.fixture
-def walt(ada, tmp_path):
+def walt(host, tmp_path):
     node = LocalNode(tmp_path / "walt", "Walt", CELL, *free_ports(1), machine_clock())
     node.start()
     try:
         node.wait_until_up()
-        node.post("/v1/join", {"address": ada.get("/v1/invite")["link"]})
+        node.post("/v1/join", {"address": host.get("/v1/invite")["link"]})
         yield node
     finally:
         node.stop()
 
 
-def test_three_time_zones_agree_on_a_pickup_across_a_daylight_saving_change(ada, walt):
+def test_three_time_zones_agree_on_a_pickup_across_a_daylight_saving_change(host, walt):
     def command(*words):
         done = run_passby(*words, "--home", str(walt.home.path))
         assert done.returncode == 0, done.stderr
@@ -64,17 +65,17 @@ def test_three_time_zones_agree_on_a_pickup_across_a_daylight_saving_change(ada,
     command("config", "set", "time_zone", KATHMANDU.key)
     origin, cookie = open_sign_in_link(walt.post("/v1/page")["link"])
     seller = GuestBrowser(origin, "", cookie, is_secure=False)
-    browsers = {name: ada.take(name) for name in GUESTS}
+    browsers = {name: host.take(name) for name in GUESTS}
     for name, zone in GUESTS.items():
         assert browsers[name].post("/node/time-zone", time_zone=zone.key).status == 303
-    assert len({ada.wait_for_guest(name) for name in GUESTS}) == 1
+    assert len({host.wait_for_guest(name) for name in GUESTS}) == 1
     price = {"minor": 0, "per_amount": 1, "currency": "EUR"}
     offer = {"side": "offer", "name": "Chair", "unit": "H87", "amount": 2, "price": price}
     offer["until_ms"] = to_ms(at + timedelta(days=2))
     lot = walt.post("/v1/lots", {"lots": [offer]})["results"][0]["id"]
 
     def agree(name, zone):
-        browser, local, node = browsers[name], at.astimezone(zone), ada.node(name)
+        browser, local, node = browsers[name], at.astimezone(zone), host.node(name)
         wait_for("the offer", lambda: browser.get(f"/thing/{lot}").status == 200)
         form = {"amount": "1", "day": f"{local:%Y-%m-%d}", "time": f"{local:%H:%M}"}
         asked = browser.post(f"/thing/{lot}/ask", public="1", **form)

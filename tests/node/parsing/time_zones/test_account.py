@@ -52,7 +52,7 @@ async def test_a_saved_route_keeps_its_time_of_day_and_the_seller_reads_their_ow
     await driver.post(f"/v1/pickups/{lot}/request")
     await trio.sleep(10)
     assert "Monday 1 March at about 16:" in (await seller.notices("ask"))[0]["text"]
-    await trio.sleep(5 * 3600)  # the task that ends trips would have slept until midnight UTC
+    await trio.sleep(5 * 3600)
     assert departures(driver)[0] == monday(15, 30, days=1)
 
 
