@@ -31,7 +31,7 @@ from passby.node.market.listing import ListingWindow
 from passby.node.messages import _deletions, _request_receipts
 from passby.node.messages.message_store import TRANSIENT_KINDS, StoredMessage, is_between_devices
 from passby.node.notifications.notice_store import Notice, NoticeStore
-from passby.node.parsing._time_zones import sent_times as _sent_times
+from passby.node.parsing._message_text import sent_times as _sent_times
 from passby.node.parsing.bank_transfer import epc_code
 from passby.node.parsing.json_value import Latitude, Longitude, to_jsonable
 from passby.node.participant import Participant

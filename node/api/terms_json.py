@@ -13,7 +13,7 @@ from passby.node.api.terms_types import (
     PriceOfferJson,
 )
 from passby.node.market.listing_edit_entries import first_id
-from passby.node.parsing._time_zones import sent_times as _sent_times
+from passby.node.parsing._message_text import sent_times as _sent_times
 from passby.node.parsing.display_formatting import money_with_sign
 from passby.node.participant import Participant
 from passby.node.storage.trade_queries import priced_in, terms_in

@@ -10,7 +10,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, agree
 from passby.node.cli.option_parsers import moment_option
-from passby.node.parsing._time_zones import sent_times
+from passby.node.parsing._message_text import sent_times
 from passby.node.parsing.datetime_grammar import Now
 from passby.node.parsing.display_formatting import named_day
 from passby.node.parsing.times import local_zone, show_until

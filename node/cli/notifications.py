@@ -17,7 +17,7 @@ from passby.node.cli.quotes import answer_lines
 from passby.node.cli.render_lots import listed_by, named, price_of
 from passby.node.cli.resolve_names import which
 from passby.node.parsing import times as _times
-from passby.node.parsing._time_zones import sent_times as _sent_times
+from passby.node.parsing._message_text import sent_times as _sent_times
 from passby.protocol.errors import Exit, RefusedError
 from passby.protocol.i18n import gettext as _
 

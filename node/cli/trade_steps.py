@@ -66,7 +66,7 @@ from passby.node.cli.trade_prompts import (
 from passby.node.cli.trade_state_text import day, day_to_agree
 from passby.node.cli.trades import tell
 from passby.node.parsing import times as _times
-from passby.node.parsing._time_zones import sent_times as _sent_times
+from passby.node.parsing._message_text import sent_times as _sent_times
 from passby.node.parsing.ids import is_id
 from passby.protocol.errors import Exit, LocalError, RecalledError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _

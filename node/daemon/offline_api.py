@@ -9,7 +9,6 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager
-from contextvars import copy_context
 from typing import Final
 
 import trio
@@ -41,12 +40,15 @@ def answering(home: Home) -> Iterator[None]:
     """
     ready: Future[None] = Future()
     done = threading.Event()
-    with home.lock(), _account_zone.selected(home.path), ThreadPoolExecutor(1) as executor:
+
+    def serve() -> None:
+        with _account_zone.selected(home.path):
+            trio.run(_serve_offline, home, lambda: ready.set_result(None), done)
+
+    with home.lock(), ThreadPoolExecutor(1) as executor:
         take_prepared(home)
         Upgrade(home.path).run(lambda: None)
-        server = executor.submit(
-            copy_context().run, trio.run, _serve_offline, home, lambda: ready.set_result(None), done
-        )
+        server = executor.submit(serve)
         try:
             wait((ready, server), return_when=FIRST_COMPLETED)
             error = server.exception() if server.done() else None

@@ -44,7 +44,7 @@ from passby.node.notifications.notice_store import (
     shortened,
 )
 from passby.node.parsing import _stored_money
-from passby.node.parsing._time_zones import sent_times as _sent_times
+from passby.node.parsing._message_text import sent_times as _sent_times
 from passby.node.parsing.amounts import TypedAmount
 from passby.node.parsing.display_formatting import moment, money_with_sign, show_amount
 from passby.node.parsing.times import local_zone

@@ -26,7 +26,7 @@ from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.market.find_lots import is_swapped_only
 from passby.node.messages.trade_encryption import TradeEncryption
-from passby.node.parsing._time_zones import sent_times as _sent_times
+from passby.node.parsing._message_text import sent_times as _sent_times
 from passby.node.storage import _parties, _trade_signing
 from passby.node.storage.chains import Chains
 from passby.node.storage.trade_queries import (

@@ -27,7 +27,7 @@ from passby.node.features.routes.matching import Pickup
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.market.listing_edit_entries import first_id
 from passby.node.notifications.notice_store import NoticeStore, notice_id
-from passby.node.parsing._time_zones import sent_times as _sent_times
+from passby.node.parsing._message_text import sent_times as _sent_times
 from passby.node.parsing.json_value import HexText
 from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant

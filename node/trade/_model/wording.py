@@ -6,8 +6,8 @@ from collections.abc import Callable
 from datetime import tzinfo
 
 from passby.node._trade_status import STATUSES
+from passby.node.parsing._message_text import sent_times
 from passby.node.parsing._stored_money import money
-from passby.node.parsing._time_zones import sent_times
 from passby.node.parsing.display_formatting import named_day
 from passby.node.trade._model import return_step
 from passby.node.trade._model.agreement import Agreement

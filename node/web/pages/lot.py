@@ -22,7 +22,7 @@ from passby.node.api.listing_types import LotJson, OfferTerms
 from passby.node.api.lots import OwnAnswer
 from passby.node.api.trade_types import TradeJson
 from passby.node.market.deposit_note import without_deposit_note
-from passby.node.parsing._time_zones import sent_times as _sent_times
+from passby.node.parsing._message_text import sent_times as _sent_times
 from passby.node.parsing.sentence_to_lot import lent_until_ms
 from passby.node.parsing.times import parse_until
 from passby.node.trade import _pickup_price

@@ -5,8 +5,8 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
+from passby.node.parsing._message_text.sent_times import localised, stamp
 from passby.node.parsing._time_zones import account
-from passby.node.parsing._time_zones.sent_times import localised, stamp
 from passby.node.parsing.times import to_ms
 
 

@@ -1,0 +1,1 @@
+"""Values in the sentences that passby generates for another party."""
