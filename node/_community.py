@@ -80,6 +80,8 @@ class Hosted:
         """Whether appends are cleared as if the guest were visiting, to close the account."""
         self.on_visit = Callbacks[Callable[[str], None]]()
         """Called with the HTTP method of each request from the guest's browser."""
+        self.on_sign_in = Callbacks[Callable[[str, Mapping[str, str]], None]]()
+        """Called with the ID of each session that a sign-in link issues, and the HTTP headers."""
 
     @property
     def changed_ms(self) -> int | None:

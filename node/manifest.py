@@ -71,6 +71,7 @@ Slot = Literal[
     "offer-warnings",
     "own-offer",
     "own-steps",
+    "page-end",
     "phone",
     "photo",
     "routes",

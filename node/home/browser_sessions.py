@@ -63,7 +63,7 @@ class BrowserSession(msgspec.Struct, frozen=True):
         digest: the hash of the session token, in hex.
         name: the user's label for a phone, or "" for this computer.
         scope: the browser's permissions.
-        given_ms: when the session was created, in Unix milliseconds.
+        given_ms: when the browser last signed in, in Unix milliseconds.
         until_ms: when the session expires. Older versions left this at 0, which means a year after
             `given_ms`.
         user: the UID of the local user who runs the browser, or None if unknown. It is unknown for
@@ -242,7 +242,7 @@ class BrowserSessions:
             return None
         existing = self.holder(held, is_here=is_here, user=user, is_away=is_away)
         if existing is not None and existing.scope in {"whole", link.scope}:
-            self._renew(existing, user)
+            self._renew(msgspec.structs.replace(existing, given_ms=self._clock()), user)
             self._links.pop(key, None)
             return held
         # The session expires with the link unless a page is opened with it first.
@@ -332,6 +332,10 @@ class BrowserSessions:
         if match is None:
             raise RefusedError(_("No signed-in browser has this ID."))
         return match
+
+    def rename(self, session_id: str, name: str) -> None:
+        """Change the label under which a session is listed."""
+        self._store(msgspec.structs.replace(self.find(session_id), name=name))
 
     def on_take_back(self, tell: Callable[[str], None]) -> None:
         """Register the callback `tell`, which receives a session's ID just before it is revoked."""

@@ -262,6 +262,7 @@ class RequestContext:
             unread=self.node.threads.unread(),
             unseen=self.node.notifications.unseen_count(),
             state=await self.states.gravest(),
+            page_end=await self.render_slot("page-end"),
             visit=self,
             here=here or self.here,
             **values,

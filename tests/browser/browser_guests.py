@@ -53,6 +53,7 @@ THINGS: Final = {
     "Ola": "Rain barrel",
     "Lea": "Bread maker",
 }
+PHRASE_REMINDER: Final = "You haven't saved your recovery phrase yet."
 VECTORS: Final = Path(__file__).parents[1] / "vectors"
 
 
@@ -111,24 +112,46 @@ def phone(browser: Browser) -> Iterator[tuple[Page, list[Request]]]:
     assert faults == []
 
 
-def move_in(page: Page, link: str, written: str = "Later") -> list[str]:
-    """Complete the sign-up form, and return the generated recovery phrase."""
+def move_in(page: Page, link: str, *, saves_phrase: bool = False) -> list[str]:
+    """Sign up without a passkey, and return the generated recovery phrase."""
     page.goto(link)
-    expect(page.locator("#words li")).to_have_count(24)
-    words = page.locator("#words li").all_inner_texts()
-    page.get_by_text(written, exact=True).click()
-    if written != "Later":
-        fields = page.locator("#paper input")
-        for field in fields.all():
-            field.fill("paper")
-        page.get_by_role("button", name="Create account").click()
-        expect(page.get_by_text("Those words don't match your recovery phrase.")).to_be_visible()
-        page.get_by_text(written, exact=True).click()
-        for field in fields.all():
-            field.fill(words[int(field.get_attribute("data-number") or 0) - 1])
     page.get_by_role("button", name="Create account").click()
     expect(page.get_by_role("link", name="Inbox").first).to_be_visible()
+    words = stored_phrase(page)
+    if not saves_phrase:
+        skip_sign_in_prompt(page)
+        return words
+    go(page, "/node/words?next=/")
+    page.get_by_role("button", name="written them down").click()
+    fields = page.locator("[data-number]").all()
+    for field in fields:
+        field.fill("paper")
+    page.get_by_role("button", name="Confirm").click()
+    expect(page.get_by_role("alert")).to_contain_text("Those words don't match")
+    for field in fields:
+        field.fill(words[int(field.get_attribute("data-number") or 0) - 1])
+    page.get_by_role("button", name="Confirm").click()
+    page.wait_for_url(urljoin(link, "/"))
     return words
+
+
+def skip_sign_in_prompt(page: Page) -> None:
+    """Answer "Not now" whenever a listing or request asks for a way to sign in again."""
+    page.add_locator_handler(page.locator("dialog [data-skip]"), lambda button: button.click())
+
+
+def stored_phrase(page: Page, device: str | None = None) -> Any:
+    """Return the browser's copy of the recovery phrase as a list, or None."""
+    return page.evaluate(
+        """async (device) =>
+            (await import("/static/kept.js")).keptWords(device ?? document.body.dataset.device)""",
+        device,
+    )
+
+
+def begin_second_visit(page: Page) -> None:
+    page.evaluate("sessionStorage.removeItem('passby-signed-up')")
+    reload(page)
 
 
 def go(page: Page, path: str) -> None:
@@ -191,7 +214,6 @@ def test_a_guest_trades_in_the_browser_with_a_neighbour_on_another_node(
     ada, _ = hosts
     with phone(browser) as (page, sent), open_web_ui(browser, bo) as bos:
         words = move_in(page, ada.command("add", "Marta", "--anyway")["link"])
-        expect(page.get_by_text("You haven't saved your recovery phrase yet.")).to_be_visible()
         offer(page, "Rocking horse")
         trade = request_item(bos, "Rocking horse")
         accept_request(page, "The blue door")
@@ -219,7 +241,8 @@ def test_a_guests_browser_encrypts_the_recovery_phrase_and_keeps_an_unsent_listi
 ) -> None:
     with phone(browser) as (page, _):
         words = move_in(page, hosts[0].command("add", "Uma", "--anyway")["link"])
-        reminder = page.get_by_text("You haven't saved your recovery phrase yet.")
+        begin_second_visit(page)
+        reminder = page.get_by_text(PHRASE_REMINDER)
         expect(reminder).to_be_visible()
         stored = page.evaluate(STORED)
         assert "a key to read" not in stored
@@ -240,6 +263,7 @@ def test_a_guests_browser_encrypts_the_recovery_phrase_and_keeps_an_unsent_listi
         page.get_by_label("Quick fill").fill("Sledge, free")
         page.context.set_offline(True)
         page.get_by_role("button", name="Publish").click()
+        expect(page.locator("dialog")).to_have_count(0)
         page.wait_for_url("chrome-error://**")
         page.context.set_offline(False)
         page.goto(f"http://{hosts[0].home.config().guests}/offer")
@@ -258,7 +282,6 @@ def test_every_browser_reminds_a_guest_until_the_recovery_phrase_is_confirmed(
     reminder = "You haven't saved your recovery phrase yet."
     with phone(browser) as (safari, _), phone(browser) as (app, sent):
         words = move_in(safari, hosts[0].command("add", "Ida", "--anyway")["link"])
-        expect(safari.get_by_text("This browser may delete your recovery phrase.")).to_be_visible()
         app.context.add_cookies(cast("Any", safari.context.cookies()))
         app.goto(safari.url)
         expect(app.get_by_text(reminder)).to_be_visible()
@@ -289,12 +312,14 @@ def test_every_browser_reminds_a_guest_until_the_recovery_phrase_is_confirmed(
 
 
 @pytest.mark.long
-def test_a_recovery_phrase_confirmed_at_sign_up_triggers_no_reminder(
+def test_a_recovery_phrase_that_is_confirmed_triggers_no_reminder(
     browser: Browser, hosts: tuple[Operator, Operator]
 ) -> None:
     with phone(browser) as (page, _):
         link = hosts[0].command("add", "Jan", "--anyway")["link"]
-        move_in(page, link, "I\N{RIGHT SINGLE QUOTATION MARK}ve written them down")
+        move_in(page, link, saves_phrase=True)
+        begin_second_visit(page)
+        expect(page.get_by_text(PHRASE_REMINDER)).to_have_count(0)
         go(page, "/node/words")
         expect(page.get_by_text("The copy you wrote down is the only one.")).to_be_visible()
 
@@ -331,8 +356,7 @@ def test_every_guest_continues_an_open_trade_on_a_new_host_when_the_old_one_is_g
         for name, thing in THINGS.items():
             link = gone.command("add", name, "--anyway")["link"]
             with phone(browser) if name != "Lea" else nullcontext((later, sent)) as (page, _):
-                written = "Later" if name in {"Lea", "Cem"} else "I’ve written them down"
-                words[name] = " ".join(move_in(page, link, written))
+                words[name] = " ".join(move_in(page, link, saves_phrase=name in {"Wim", "Ola"}))
                 agreed(page, bos, bo, thing)
                 if name == "Cem":
                     # Without the script, the backup would lack the recovery phrase.
@@ -372,7 +396,7 @@ def test_every_guest_continues_an_open_trade_on_a_new_host_when_the_old_one_is_g
                 download.value.save_as(copy)
             with phone(browser) if page is None else nullcontext((page, sent)) as (new, _):
                 new.goto(eva.command("add", name, "--anyway")["link"])
-                new.get_by_text("I already have an account").click()
+                new.get_by_text("Move my account here").click()
                 if name in {"Wim", "Ola"}:
                     new.get_by_label("Your recovery phrase", exact=True).fill(words[name])
                 if copy is not None:
@@ -430,9 +454,7 @@ def test_a_device_revocation_that_the_host_withholds_takes_effect_through_anothe
 ) -> None:
     ada, eva = hosts
     with phone(browser) as (page, sent), open_web_ui(browser, bo) as bos:
-        words = move_in(
-            page, ada.command("add", "Kim", "--anyway")["link"], "I’ve written them down"
-        )
+        words = move_in(page, ada.command("add", "Kim", "--anyway")["link"], saves_phrase=True)
         offer(page, "Kettle")
         device = ada.node("Kim").call("GET", "/v1/id")["author"]
         wait_for("Kim’s things", lambda: "Kettle" in json.dumps(bo.get("/v1/book", own=0)))
@@ -470,8 +492,7 @@ def test_a_guest_is_warned_of_an_imprecise_postcode_before_the_account_is_create
 ) -> None:
     with phone(browser) as (page, sent):
         page.goto(hosts[0].command("add", "Yorick", "--anyway")["link"])
-        page.get_by_text("Later", exact=True).click()
-        words = page.locator("#words li").all_inner_texts()
+        expect(page.get_by_label("Your name")).to_be_visible()
         # Set the text without an input event, like a user who submits before the lookup.
         page.get_by_label("Your postcode or town").evaluate("field => field.value = 'YO23 1NA'")
         page.get_by_role("button", name="Create account").click()
@@ -482,4 +503,4 @@ def test_a_guest_is_warned_of_an_imprecise_postcode_before_the_account_is_create
         expect(page.get_by_role("link", name="Inbox").first).to_be_visible()
         go(page, "/node")
         expect(page.locator("[data-title]")).to_contain_text("York")
-        assert_unsent(words, sent)
+        assert_unsent(stored_phrase(page), sent)

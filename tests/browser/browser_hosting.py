@@ -143,6 +143,7 @@ def _sign_up_and_request(phone: Page, link: str) -> None:
     check_page(phone, "guest-sign-up")
     phone.get_by_role("button", name="Create account").click()
     phone.locator("form[action$='/ask'] button.main").first.click()
+    phone.get_by_role("button", name="Not now").click()
     expect(phone).to_have_url(re.compile(f"^{ORIGIN}/trade/"))
 
 

@@ -44,11 +44,8 @@ def test_a_guest_signs_up_publishes_a_listing_and_saves_the_recovery_phrase(
 ) -> None:
     origin = f"http://{host.home.config().guests}"
     page.open(host.command("add", "Fia", "--anyway")["link"])
-    page.click(shown("label", "Later"))
-    words = page.evaluate(WORDS)
-    assert len(words) == 24
     page.click(shown("button", "Create account"))
-    page.find(shown("p", "You haven't saved your recovery phrase yet."))
+    page.find(shown("a", "Inbox"))
 
     page.open(f"{origin}/offer")
     Image.new("RGB", (2000, 1500), "teal").save(tmp_path / "sledge.jpg")
@@ -56,6 +53,7 @@ def test_a_guest_signs_up_publishes_a_listing_and_saves_the_recovery_phrase(
     page.find("//*[contains(@class, 'chosen')]//canvas")
     page.type(f"//*[@id={shown('label', 'Quick fill')}/@for]", "Sledge, free")
     page.click(shown("button", "Publish"))
+    page.click(shown("button", "Not now"))
     # If the preview has not arrived yet, the node asks for a review first.
     live = shown("main", "Your listing is live.")
     page.find(f"{live} | {shown('main', 'Not published yet.')}")
@@ -66,7 +64,8 @@ def test_a_guest_signs_up_publishes_a_listing_and_saves_the_recovery_phrase(
 
     page.open(f"{origin}/node/words")
     page.find(shown("button", "written them down"))
-    assert page.evaluate(WORDS) == words
+    words = page.evaluate(WORDS)
+    assert len(words) == 24
     page.click(shown("button", "written them down"))
     fields = "[...document.querySelectorAll('[data-number]')]"
     for number in page.evaluate(f"{fields}.map((field) => field.dataset.number)"):

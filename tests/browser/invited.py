@@ -72,7 +72,6 @@ def ask_first_question(page: Page, link: str, ada: LocalNode, thing: str) -> Non
     page.get_by_role("button", name=thing).click()
     page.get_by_label("Your name").click()
     page.keyboard.type("Cleo")
-    page.get_by_text("Later", exact=True).click()
     page.get_by_role("button", name="Create account").click()
     page.get_by_label("Message Ada").click()
     page.keyboard.type(QUESTION)

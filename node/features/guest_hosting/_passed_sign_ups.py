@@ -10,7 +10,7 @@ import trio
 from passby.node.features.community_node._partner_api import PartnersFeature
 from passby.node.features.community_node._rpc import call
 from passby.node.features.guest_hosting.guest_store import Guests
-from passby.node.features.guest_hosting.limits import check_load, check_space, room_at
+from passby.node.features.guest_hosting.limits import check_space, room_at
 from passby.node.network.interface import PeerId
 from passby.protocol._community_messages import SignUp, SignUpPath
 from passby.protocol.errors import LocalError, RemoteError
@@ -40,8 +40,7 @@ class PassedSignUps:
         if request.invite:
             return let_in(guests, request.invite, now_ms)
         if request.is_invited:
-            check_space(resources := room_at(self._service.home))
-            check_load(resources)
+            check_space(room_at(self._service.home))
             return f"/begin/{guests.invite(guests.free_name(request.name, now_ms), now_ms)}"
         is_open = self._service.settings.guests_open
         return let_come(guests, request.name, now_ms) if is_open else None

@@ -13,6 +13,7 @@ import logging
 import re
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
@@ -22,8 +23,9 @@ from starlette.datastructures import Headers, QueryParams
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Mount, Route
-from starlette.types import Message, Receive, Scope, Send
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+from passby.node.api.app import refusal_answer
 from passby.node.api.client import Client
 from passby.node.api.route_registration import language_in
 from passby.node.clock import machine_clock
@@ -32,6 +34,10 @@ from passby.node.features.community_node.offer_moderation import is_taken_down
 from passby.node.features.guest_hosting import _capacity, _sign_out
 from passby.node.features.guest_hosting._failover import files as _files
 from passby.node.features.guest_hosting._failover import recovery as _recovery
+from passby.node.features.guest_hosting._sign_in import approvals as _approvals
+from passby.node.features.guest_hosting._sign_in import pages as _sign_in_pages
+from passby.node.features.guest_hosting._sign_in import routes as _sign_in_routes
+from passby.node.features.guest_hosting._sign_up import open_links as _open_links
 from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.limits import (
     DISK_LOOK_S,
@@ -135,6 +141,12 @@ class GuestGateway:
         self._sessions = GuestSessions(guests)
         self._proxy = ReverseProxy(guests)
         self._disk_quota = GuestDiskQuota(guests)
+        is_behind_proxy = bool(names.link) and names.certificate is None
+        self._anonymous_rate_limits = SignupRateLimiter(guests, is_led=is_behind_proxy)
+        approvals, client_of = _approvals.Approvals(), self._anonymous_rate_limits.client_address
+        self._sign_in_pages = _sign_in_pages.SignInPages(
+            guests, approvals, client_of, is_open=is_open
+        )
         signup_page = SignupPage(guests, neighbour, self._templates)
         self._own_routes = Starlette(
             routes=[
@@ -142,13 +154,12 @@ class GuestGateway:
                 Route("/kept", self._offline_page),
                 Route(_files.RECOVERY_PATH, _start_recovery),
                 *signup_page.routes(),
+                *_sign_in_routes.SignInRoutes(guests, approvals, client_of).routes(),
             ]
         )
         self._guest_rate_limits: Buckets[str] = Buckets(
             REQUESTS_PER_MINUTE / 60, REQUESTS_AT_ONCE, 2 * _capacity.GUESTS_CEILING
         )
-        is_behind_proxy = bool(names.link) and names.certificate is None
-        self._anonymous_rate_limits = SignupRateLimiter(guests, is_led=is_behind_proxy)
 
     def app(self) -> SecurityHeaders:
         return SecurityHeaders(self._handle)
@@ -233,7 +244,7 @@ class GuestGateway:
             LocalError: the request is refused or rate-limited, or the node is not running.
         """
         path = scope["path"]
-        if path.startswith("/static/") or path in ("/kept", _files.RECOVERY_PATH):
+        if path.startswith(("/static/", "/sign-in/")) or path in ("/kept", _files.RECOVERY_PATH):
             await self._own_routes(scope, receive, send)
             return
         if unsubscribe_match := _unsubscribe.PATH.fullmatch(path):
@@ -282,14 +293,20 @@ class GuestGateway:
             )
             await response(scope, receive, send)
             return
-        if guest is None:
-            # A former guest gets the signed-out page, which offers their stored backup.
-            is_visitor = not _cookies.current(Headers(scope=scope))
-            to_board = self._has_board and is_visitor and is_read and path == "/"
-            response = RedirectResponse("/board", 303) if to_board else self._signed_out_page()
-            await response(scope, receive, send)
+        if guest is None or path == _sign_in_pages.SIGN_IN_PATH:
+            await self._entry_page(Request(scope), guest)(scope, receive, send)
             return
         await self._serve_guest(guest, cookies, scope, receive, send)
+
+    def _entry_page(self, request: Request, guest: KnownGuest | None) -> Response:
+        """Return the sign-in page, or send a first-time visitor to the board."""
+        path = request.scope["path"]
+        if path == _sign_in_pages.SIGN_IN_PATH:
+            return self._sign_in_pages.requested(request, guest.name if guest else None)
+        is_visitor = not _cookies.current(request.headers) and request.method in {"GET", "HEAD"}
+        if self._has_board and is_visitor and path == "/":
+            return RedirectResponse("/board", 303)
+        return self._signed_out_page()
 
     async def _serve_guest(
         self, guest: KnownGuest, cookies: dict[str, str], scope: Scope, receive: Receive, send: Send
@@ -297,9 +314,13 @@ class GuestGateway:
         """Forward a signed-in guest's request to their node, within their limits."""
         path = scope["path"]
         if not self._guest_rate_limits.take(guest.name, time.monotonic()):
-            raise _RateLimitError(_("Too many requests. Try again in a minute."))
+            raise _sign_in_routes.RateLimitError(_("Too many requests. Try again in a minute."))
         if path == "/invite":
             await (await self._invite_page(guest, scope))(scope, receive, send)
+            return
+        if path == _sign_in_pages.APPROVE_PATH:
+            page = await self._sign_in_pages.approve(Request(scope, receive), guest.name)
+            await page(scope, receive, send)
             return
         if _OPERATOR_ONLY_PATHS.match(path):
             raise RefusedError(
@@ -332,7 +353,7 @@ class GuestGateway:
 
     def _rate_limit_anonymous(self, scope: Scope, cookie: str = "") -> None:
         if not self._anonymous_rate_limits.may_try(scope, self._sessions.seen(cookie)):
-            raise _RateLimitError(_("Too many requests. Try again in a minute."))
+            raise _sign_in_routes.RateLimitError(_("Too many requests. Try again in a minute."))
 
     async def _forward_unsubscribe(
         self, path_match: re.Match[str], scope: Scope, receive: Receive, send: Send
@@ -347,7 +368,7 @@ class GuestGateway:
             await _unsubscribe.page(self._templates, None)(scope, receive, send)
             return
         if not self._guest_rate_limits.take(f"{owner[0]}/unsubscribe", time.monotonic()):
-            raise _RateLimitError(_("Too many requests. Try again in a minute."))
+            raise _sign_in_routes.RateLimitError(_("Too many requests. Try again in a minute."))
         if scope["method"] == "POST":
             scope, receive = _unsubscribe.without_body(scope)
         await self._proxy.answer(owner[0], path_match[0].encode(), "", scope, receive, send)
@@ -400,8 +421,8 @@ class GuestGateway:
     ) -> None:
         """Forward a sign-in link to the guest's node, which gives the browser a session token.
 
-        If the node rejects the link as used or expired, show a page that tells the guest to ask for
-        a new link instead of the node's own response.
+        If the node rejects the link as used or expired, show the sign-in page instead of the
+        node's own response.
         """
         send_with_choice, is_rejected = _remember_choice(send), False
 
@@ -415,8 +436,8 @@ class GuestGateway:
         await self._proxy.answer(guest.name, target, cookie, scope, receive, send_unless_rejected)
         if is_rejected:
             heading = _("This link has expired or has already been used.")
-            text = _("Ask the person who sent it for a new one.")
-            await self._no_session_page(heading, text)(scope, receive, send)
+            text = _("Try another way to sign in.")
+            await self._sign_in_pages.sign_in(401, heading, text)(scope, receive, send)
 
     async def _show_invitation(
         self,
@@ -495,7 +516,7 @@ class GuestGateway:
 
     async def _request_shared_offer(
         self, path_match: re.Match[str], guest: KnownGuest | None
-    ) -> Response:
+    ) -> ASGIApp:
         """Like `_request_offer`, but respond with 404 if a visitor names an unshared offer."""
         if guest is None:
             seller = self._seller(path_match[1])
@@ -504,14 +525,35 @@ class GuestGateway:
                 return self._offer_gone_page()
         return await self._request_offer(path_match[2], guest)
 
-    async def _request_offer(self, offer_id: str, guest: KnownGuest | None) -> Response:
-        """Redirect a signed-in guest to the offer, and explain to anyone else how to join."""
+    async def _request_offer(self, offer_id: str, guest: KnownGuest | None) -> ASGIApp:
+        """Redirect a signed-in guest to the offer. Let anyone else sign up, or say how to join."""
         if guest is not None:
             return RedirectResponse(f"/thing/{offer_id}", 303)
         signup_path = f"{OPEN_DOOR}?thing={offer_id}" if self._is_open else None
         host = Home(self._guests.operator).config().name
         invite = await self._open_invite()
-        return self._page("shared_ask", 200, invite=invite, come=signup_path, host=host)
+        if self._is_open and (page := self._sign_up_page(f"?thing={offer_id}", invite)):
+            return page
+        listing = f"/thing/{offer_id}"
+        return self._page(
+            "shared_ask", 200, invite=invite, come=signup_path, host=host, listing=listing
+        )
+
+    def _sign_up_page(self, query: str, own_node_invite: str = "") -> ASGIApp | None:
+        """Return the page of a new open sign-up link, or None if the host is full.
+
+        This is not a redirect, so the address in the browser can be shared and reloaded.
+        """
+        with suppress(RefusedError):
+            changes = {
+                "path": let_come(self._guests, "", machine_clock()),
+                "query_string": query.removeprefix("?").encode(),
+                "own_node_invite": own_node_invite,
+            }
+            return lambda scope, receive, send: self._own_routes(
+                {**scope, **changes}, receive, send
+            )
+        return None
 
     async def _open_invite(self) -> str:
         """Return an open invite link to the node of the operator who hosts the guests.
@@ -543,16 +585,16 @@ class GuestGateway:
             host=Home(self._guests.operator).config().name,
         )
 
-    async def _open_signup(self, request: Request) -> Response:
-        """Show (GET) or submit (POST) the open sign-up form, if the operator has enabled it."""
+    async def _open_signup(self, request: Request) -> ASGIApp:
+        """Show the open sign-up page (GET), or redirect to one with a prefilled name (POST)."""
         if not self._is_open:
             return self._signed_out_page()
         offer_query = _offer_query(request.query_params)
-        if request.method == "GET":
-            host = Home(self._guests.operator).config().name
-            return self._page("come", 200, host=host, action=OPEN_DOOR + offer_query)
-        form = await read_form(request)
-        name = form.fields.get("name", "")
+        name = _open_links.UNNAMED
+        if request.method == "POST":
+            name = (await read_form(request)).fields.get("name") or name
+        elif page := self._sign_up_page(offer_query):
+            return page
         admit = partial(let_come, self._guests, name)
         return await self._sign_up(admit, offer_query, name=name[:NAME_MAX], invited=False)
 
@@ -580,30 +622,14 @@ class GuestGateway:
 
         The page also gives access to a guest's backup, if the browser has stored one.
         """
-        heading = _("You're not signed in")
-        text = _("Open your sign-in link, or ask your host for a new one.")
-        return self._no_session_page(heading, text)
-
-    def _no_session_page(self, heading: str, text: str) -> Response:
-        can_recover = bool(self._community.partners())
-        return self._page(
-            "kept", 401, heading=heading, text=text, can_recover=can_recover, recovery_links=()
-        )
+        return self._sign_in_pages.sign_in(401, _("You're not signed in"))
 
     async def _offline_page(self, __: Request) -> Response:
         """Serve the offline page that a browser caches and shows when the host is unreachable."""
         heading = _("Can't reach your passby server")
         text = _("This page will reload automatically when the connection is back.")
         links = self._community.recovery_links()
-        return self._page(
-            "kept",
-            200,
-            heading=heading,
-            text=text,
-            is_away=True,
-            can_recover=False,
-            recovery_links=links,
-        )
+        return self._page("kept", 200, heading=heading, text=text, recovery_links=links)
 
     def _error_page(self, scope: Scope, error: LocalError) -> Response:
         if isinstance(error, NotRunningError):
@@ -613,16 +639,17 @@ class GuestGateway:
                 path = scope["path"] + offer_query
                 return self._page("moving_in", 503, path=path, note="", street=illustration)
             return self._page("error", 503, message=error.message, hint=_("Please try again."))
-        status = 429 if isinstance(error, _RateLimitError) else 403
-        return self._page("error", status, message=error.message, hint=error.hint)
+        status = 429 if isinstance(error, _sign_in_routes.RateLimitError) else 403
+        if scope["path"].startswith("/begin/") and scope["path"].count("/") > 2:
+            return refusal_answer(error, status)  # a call from the sign-up page's script
+        can_sign_in = not _cookies.current(Headers(scope=scope))
+        return self._page(
+            "error", status, message=error.message, hint=error.hint, can_sign_in=can_sign_in
+        )
 
     def _page(self, template: str, status: int, **values: object) -> Response:
         text = self._templates.get_template(f"{template}.html").render(**values)
         return HTMLResponse(text, status, _NO_STORE)
-
-
-class _RateLimitError(RefusedError):
-    """A client has exceeded its request rate limit. Reported as HTTP 429."""
 
 
 async def _start_recovery(_request: Request) -> Response:

@@ -130,9 +130,8 @@ class Guests:
         name = _validate_name(name)
         if is_there(self._config_path(name)):
             raise RefusedError(_("There is already a guest named {name}.", name=name))
-        other_names = {*self.names(), *(invitation.name for invitation in self.invited(now_ms))} - {
-            name
-        }
+        reserved = (link.name for link in self.invited(now_ms) if not link.invite)
+        other_names = {*self.names(), *reserved} - {name}
         if len(other_names) >= (most := _capacity.guests_max(self)):
             raise RefusedError(
                 _("One computer can host at most {most} guests.", most=most),

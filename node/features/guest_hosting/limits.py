@@ -20,7 +20,7 @@ GUESTS_MAX: Final = 50
 LOAD_MAX: Final = 5.0
 """One-minute load average at which two cores are too busy for a new guest. More cores raise it.
 
-Applies to open sign-up, and to `passby community host add` without `--anyway`.
+Open sign-up then slows down, and `passby community host add` needs `--anyway`.
 """
 MEMORY_LEFT_MIN: Final = 200 * 2**20
 """Minimum free memory in bytes for accepting a new guest, who may need a new worker."""
@@ -31,10 +31,7 @@ INVITED_FOR_MS: Final = 7 * 24 * 3600 * 1000
 COMING_FOR_MS: Final = 3600 * 1000
 """Lifetime of a sign-up link created on demand, for a visitor who is signing up right now."""
 COMING_MAX: Final = 5
-"""Maximum number of pending short-lived sign-up links before open sign-up is refused.
-
-An abandoned sign-up blocks other people for at most an hour, until its link expires.
-"""
+"""Deprecated and unused. An unfinished sign-up holds no place."""
 KEPT_FREE: Final = 10
 """Number of guest places that open sign-up leaves free for people whom the operator invites."""
 NAME_MAX: Final = 40

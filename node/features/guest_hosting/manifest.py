@@ -68,7 +68,7 @@ def _supervisor(home: Home) -> CompanionProcess:
 
 FEATURE: Final = Manifest(
     package=__package__,
-    requires=("_email", "autostart", "community_node", "mailbox"),
+    requires=("_accounts", "_email", "autostart", "community_node", "mailbox"),
     services=_services,
     commands=(CommandRef("host", "Devices, backup"),),
     command_hooks=_command_hooks,

@@ -14,10 +14,9 @@ import logging
 import re
 import time
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
 from itertools import islice
-from random import sample
 from typing import Annotated, Final
 from urllib.parse import parse_qsl
 
@@ -40,23 +39,29 @@ from passby.node.api.admin import PlacesApi
 from passby.node.api.app import json_answer, refusal_answer
 from passby.node.api.route_registration import language_in, whole_body
 from passby.node.clock import machine_clock
+from passby.node.features._accounts import browser_names as _browser_names
+from passby.node.features._accounts import ceremonies as _ceremonies
+from passby.node.features._accounts import passkeys as _passkeys
 from passby.node.features.guest_hosting import _capacity
 from passby.node.features.guest_hosting._failover import recovery as _recovery
+from passby.node.features.guest_hosting._sign_in import accounts as _accounts
+from passby.node.features.guest_hosting._sign_in import routes as _sign_in_routes
+from passby.node.features.guest_hosting._sign_up import admission as _admission
+from passby.node.features.guest_hosting._sign_up import open_links as _open_links
 from passby.node.features.guest_hosting.guest_admin import sign_in_path
 from passby.node.features.guest_hosting.guest_store import Guests, InvitedGuest, guest_config
 from passby.node.features.guest_hosting.limits import (
     BROUGHT_MAX,
     COMING_FOR_MS,
-    COMING_MAX,
     DEALINGS_READ_MAX,
     STRANGERS_AT_ONCE,
     STRANGERS_KNOWN_MAX,
     STRANGERS_PER_MINUTE,
-    check_load,
     check_space,
     room_at,
 )
 from passby.node.home import _state_files
+from passby.node.home._time_zones import names as _zone_names
 from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.backup import Backup, runs_of, take_in
 from passby.node.home.browser_sessions import BrowserSessions
@@ -64,7 +69,6 @@ from passby.node.home.config import Config, first_config
 from passby.node.home.country_defaults import with_country_defaults
 from passby.node.home.data_directory import Home
 from passby.node.home.named_places import OwnPlaces, home_cell
-from passby.node.home.pending_recovery_phrase import WORDS
 from passby.node.i18n.catalogue import catalogue
 from passby.node.messages.backup_host import kept_devices, read_kept
 from passby.node.network.subnets import owner_of, read_ip
@@ -103,6 +107,11 @@ class MoveInBody(msgspec.Struct, forbid_unknown_fields=True):
     place: Annotated[str, Meta(max_length=200)] = ""
 
 
+class _SignUpBody(MoveInBody, forbid_unknown_fields=True):
+    time_zone: Annotated[str, Meta(max_length=64)] = ""
+    passkey: _passkeys.Registration | None = None
+
+
 class SignupPage:
     """Serves the sign-up page and its API routes under `/begin/KEY`.
 
@@ -117,6 +126,7 @@ class SignupPage:
         self._operator_address = neighbour
         self._templates = templates
         self._recovery = _recovery.Recovery(guests)
+        self._open_links, self._pace = _open_links.OpenLinks(), _admission.Pace()
         self._create_lock = trio.Lock()
         self._restoring: set[str | bytes] = set()
         """The invited names and recovering root keys with a restore in progress: one each."""
@@ -145,6 +155,8 @@ class SignupPage:
                     if guest is None:
                         return self._invalid_link_response(request)
                     return await handler(request, guest)
+                except _admission.BusyError as error:
+                    return refusal_answer(error, 429)
                 except LocalError as error:
                     return refusal_answer(error)
                 except ClientDisconnect:
@@ -154,6 +166,8 @@ class SignupPage:
 
     def _holder_of_link(self, request: Request) -> InvitedGuest | None:
         key = request.path_params["key"]
+        if visitor := self._open_links.holder_of(key):
+            return visitor if self._operator().config().guests_open else None
         return self._recovery.holder_of(key) or self._guests.invited_by(key, machine_clock())
 
     def _proof(self, request: Request, guest: InvitedGuest) -> Certificate:
@@ -170,17 +184,21 @@ class SignupPage:
             hint = _("To continue, open {address} again.", address=f"{request.url.netloc}/recover")
         if request.url.path.count("/") > 2:  # an API call from the page's script
             return refusal_answer(RefusedError(message, hint))
-        text = self._templates.get_template("error.html").render(message=message, hint=hint)
+        text = self._templates.get_template("error.html").render(
+            message=message, hint=hint, can_sign_in=True
+        )
         return HTMLResponse(text, 404, _NO_STORE)
 
     async def _page(self, request: Request, guest: InvitedGuest) -> Response:
+        listing = request.query_params.get("thing", "")
         text = self._templates.get_template("guest_begin.html").render(
             name="" if guest.invite else guest.name,
             host=self._operator().config().name,
             is_recovery=isinstance(guest, _recovery.Recovering),
             pick=_place_picker.Pick("place"),
-            picker_path=f"/begin/{request.path_params['key']}/places",
-            asked=sorted(sample(range(1, WORDS + 1), 2)),
+            link=f"/begin/{request.path_params['key']}",
+            listing=listing if re.fullmatch("[0-9a-f]{12,64}", listing) else "",
+            invite=request.scope.get("own_node_invite", ""),
         )
         return HTMLResponse(text, headers=_NO_STORE)
 
@@ -209,8 +227,8 @@ class SignupPage:
             return self._invalid_link_response(request)
         data = await whole_body(request.stream(), FORM_MAX)
         try:
-            body = msgspec.json.decode(data, type=MoveInBody)
-        except (msgspec.DecodeError, UnicodeDecodeError) as error:
+            body = msgspec.json.decode(data, type=_SignUpBody)
+        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             raise UsageError(_("Invalid request body: {error}.", error=error)) from None
         certificate = _parse_certificate(body.certificate, guest)
         cell = self._operator().config().cell
@@ -225,16 +243,32 @@ class SignupPage:
             "cell": cell,
             "language": current_language(),
         }
+        if _zone_names.is_known(body.time_zone):
+            fields["time_zone"] = body.time_zone
         config = first_config(await trio.to_thread.run_sync(with_country_defaults, fields))
-        return await self._create_data_directory(request, guest, certificate, config, None)
+        passkey = None
+        if body.passkey is not None:
+            passkey = _ceremonies.register(
+                body.passkey,
+                f"/begin/{request.path_params['key']}",  # random and single-use, like a challenge
+                _sign_in_routes.origin_of(request),
+                _browser_names.describe(request.headers),
+                machine_clock(),
+            )
+        return await self._create_data_directory(request, guest, certificate, config, None, passkey)
 
     async def _known_devices(self, request: Request, guest: InvitedGuest) -> Response:
         """List the user's earlier devices, for a user who has the recovery phrase but no backup."""
-        certificate = self._proof(request, guest)
+        certificate = _parse_certificate(request.query_params.get("certificate", ""), guest)
+        begun = None
+        if isinstance(guest, _recovery.Recovering):
+            with suppress(_recovery.AlreadyHereError):
+                begun = self._recovery.check(certificate)
         devices = await trio.to_thread.run_sync(known_devices, self._operator(), certificate.root)
-        if isinstance(guest, _recovery.Recovering) and (begun := self._recovery.check(certificate)):
+        if begun:
             devices = [known for known in devices if known["device"] != begun.device.hex()]
-        return json_answer({"devices": devices})
+        account = await trio.to_thread.run_sync(_accounts.with_root, self._guests, certificate.root)
+        return json_answer({"devices": devices, "is_here": account is not None and not begun})
 
     async def _stored_backup(self, request: Request, guest: InvitedGuest) -> Response:
         """Return the encrypted backup that the host stores for one of the user's devices.
@@ -260,8 +294,11 @@ class SignupPage:
         the device named in the query.
         """
         certificate = self._proof(request, guest)
-        # Anyone can get any number of recovery links, each with another name.
+        # Anyone can get any number of recovery links. Open links need not even a known root key,
+        # so they share one turn.
         owner = certificate.root if isinstance(guest, _recovery.Recovering) else guest.name
+        if isinstance(guest, _open_links.Visitor):
+            owner = OPEN_DOOR
         if owner in self._restoring or len(self._restoring) >= _RESTORES_MAX:
             raise RefusedError(_("Too many requests. Try again in a minute."))
         self._restoring.add(owner)
@@ -278,7 +315,7 @@ class SignupPage:
                     from_neighbours,
                     self._operator(),
                     certificate,
-                    guest.name,
+                    guest.name or _open_links.UNNAMED,
                     device,
                     machine_clock(),
                 )
@@ -296,6 +333,7 @@ class SignupPage:
         certificate: Certificate,
         guest_choices: Config,
         backup: Backup | None,
+        passkey: _passkeys.Passkey | None = None,
     ) -> Response:
         """Create the guest's data directory and return a response that sets the session cookie.
 
@@ -312,24 +350,26 @@ class SignupPage:
             if backup is not None:
                 self._restore_into(backup, now_ms, home)
             PrivateFile(home.phrase_confirmed_path, bool, empty=False).write(is_confirmed)
-            session_token = BrowserSessions(home.passes_path, machine_clock).give()
+            if passkey is not None:
+                _passkeys.stored_in(home.path).write((passkey,))
+            sessions = BrowserSessions(home.passes_path, machine_clock)
+            session_token = sessions.give(name=_browser_names.describe(request.headers))
 
         async with self._create_lock:
             # Check again under the lock. After a double tap, the second request finds the link
             # already used.
             if self._holder_of_link(request) is None:
                 return self._invalid_link_response(request)
-            if isinstance(guest, _recovery.Recovering):
-                if begun := self._recovery.check(certificate):
-                    return await self._resume(begun)
-                # The usual limit must not lock anyone out. `check_space` protects the machine.
-                if len(self._guests.names()) >= _capacity.GUESTS_CEILING:
-                    raise RefusedError(_("This server can't accept new guests right now."))
-                name = self._guests.free_name(config.name, now_ms, guest.name)
-                guest = msgspec.structs.replace(guest, name=name)
+            is_recovery = isinstance(guest, _recovery.Recovering)
+            if is_recovery and (begun := self._recovery.check(certificate)):
+                return await self._resume(begun)
+            guest = self._with_place(guest, config.name, now_ms)
+            if isinstance(guest, _open_links.Visitor) and backup is None:
+                self._pace.admit(room_at(self._guests.path), time.monotonic())
             await trio.to_thread.run_sync(
                 self._guests.move_in, guest, certificate, config, now_ms, fill
             )
+            self._open_links.mark_used(request.path_params["key"])
         self._guests.wake()
         log.info("%s is a guest now", guest.name)
         payload = {"path": "/"}
@@ -338,6 +378,20 @@ class SignupPage:
         response = json_answer(payload, 201)
         set_session_cookie(response, certificate.device, session_token)
         return response
+
+    def _with_place(self, guest: InvitedGuest, name: str, now_ms: int) -> InvitedGuest:
+        """Return the holder of a link under a free name. Raises `RefusedError` on a full host."""
+        if isinstance(guest, _recovery.Recovering):
+            # The usual limit must not lock anyone out. `check_space` protects the machine.
+            _admission.check_place(self._guests, _capacity.GUESTS_CEILING, now_ms)
+        elif isinstance(guest, _open_links.Visitor):
+            _admission.check_place(self._guests, _capacity.open_places(self._guests), now_ms)
+        else:
+            if guest.invite:  # only the operator's personal links reserve a place
+                _admission.check_place(self._guests, _capacity.guests_max(self._guests), now_ms)
+            return guest
+        free_name = self._guests.free_name(name, now_ms, f"Guest {guest.device()[:4].hex()}")
+        return msgspec.structs.replace(guest, name=free_name)
 
     async def _resume(self, begun: _recovery.Unfinished) -> Response:
         """Let the browser sign in to an interrupted recovery's account, and finish it."""
@@ -533,13 +587,11 @@ class SignupRateLimiter:
         path_match = _SIGNUP_PATH.match(scope["path"])
         invitation = path_match and self._guests.invited_by(path_match[1], machine_clock())
         bucket_key = (
-            f"invited {invitation.name}"
-            if invitation
-            else f"{self._client_address(scope)} {called}"
+            f"invited {invitation.name}" if invitation else f"{self.client_address(scope)} {called}"
         )
         return self._buckets.take(bucket_key, time.monotonic())
 
-    def _client_address(self, scope: Scope) -> str:
+    def client_address(self, scope: Scope) -> str:
         """Return the client's IP address, or its subnet for IPv6.
 
         Behind a reverse proxy, this is the last address in `X-Forwarded-For`.
@@ -552,36 +604,23 @@ class SignupRateLimiter:
 # Sign-up links created on demand: for the holder of an invite, or for anyone with open sign-up.
 
 OPEN_DOOR = "/come"
-"""Path of the open sign-up form, where a visitor enters a name and gets a sign-up link."""
+"""Path of the sign-up page for visitors who have no invitation."""
 
 
 def let_come(guests: Guests, name: str, now_ms: int) -> str:
-    """Create a short-lived sign-up link for an uninvited visitor, and return its URL path.
+    """Return the URL path of a sign-up link for an uninvited visitor. It reserves no place.
 
     Args:
         guests: the guests and sign-up links on this machine.
-        name: the name that the visitor entered.
+        name: the name with which to prefill the form, or "".
         now_ms: the current time in Unix milliseconds.
 
     Raises:
-        UsageError: the name is not valid.
-        RefusedError: too many sign-ups are pending, or the machine is full or busy.
-        LocalError: the link cannot be written to disk.
+        RefusedError: the machine is full.
     """
-    invitations = guests.invited(now_ms)
-    expiring_soon = [
-        invitation for invitation in invitations if invitation.until_ms <= now_ms + COMING_FOR_MS
-    ]
-    taken = {*guests.names(), *(invitation.name for invitation in invitations)}
-    if len(expiring_soon) >= COMING_MAX or len(taken) >= _capacity.open_places(guests):
-        raise RefusedError(
-            _("This server can't accept new guests right now."), _("Try again in an hour.")
-        )
-    resources = room_at(guests.path)
-    check_space(resources)
-    check_load(resources)
-    # Use an unused name, so that this does not replace the link of someone with the same name.
-    return f"/begin/{guests.invite(guests.free_name(name, now_ms), now_ms, COMING_FOR_MS)}"
+    _admission.check_place(guests, _capacity.open_places(guests), now_ms)
+    check_space(room_at(guests.path))
+    return _open_links.new_path(name.strip())
 
 
 def let_in(guests: Guests, invite: str | None, now_ms: int) -> str:

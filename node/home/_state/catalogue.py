@@ -214,6 +214,15 @@ _DECLARED: Final = (
         if_lost="Sign in again on your other browsers and phones.",
     ),
     Collection(
+        "passkeys",
+        "your passkeys, if you are a guest",
+        _many("features._accounts.passkeys:Passkey"),
+        scope=Scope.DEVICE,
+        may_roll_back=False,
+        after_restore="If you are a guest, add a passkey again in Settings.",
+        if_lost="If you are a guest, add a passkey again in Settings.",
+    ),
+    Collection(
         "phones",
         "the phones that receive push notifications",
         _one("features.push.subscriptions:_StoredSubscriptions"),

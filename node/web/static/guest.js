@@ -1,9 +1,11 @@
 // Runs on the pages of a guest, whose node is hosted on a neighbour's machine. It stores the latest
 // backup in the browser, shows the recovery phrase until the guest has written it down, and revokes
 // the hosted device when the guest leaves.
+import { localUrl } from "./host_requests.js";
 import { rootOf, seal } from "./keys.js";
 import {
-  areOnPaper, areWordsKept, forgetWords, keepCopy, keptWords, listWords, save, savedCopy, sealLink,
+  areOnPaper, areWordsFromPasskey, areWordsKept, forgetWords, isFirstVisit, keepCopy, keptWords, listWords, save,
+  savedCopy, sealLink,
 } from "./kept.js";
 
 const { device, name } = document.body.dataset;
@@ -20,18 +22,24 @@ keepSoon();
 navigator.serviceWorker?.register("/worker.js");
 
 // Show the backup link (see style.css) even if the storage is unreadable and has no phrase to add.
-const isUnwritten = await areWordsKept(device).finally(() => {
+const [isUnwritten, isFromPasskey] = await Promise.all([areWordsKept(device), areWordsFromPasskey(device)]).finally(() => {
   delete document.body.dataset.keysLoading;
 });
 function remind() {
   for (const one of document.querySelectorAll("[data-unwritten]")) one.hidden = !isUnwritten;
+  for (const reminder of document.querySelectorAll("[data-later-visit]")) reminder.hidden = isFirstVisit();
 }
 document.addEventListener("htmx:after:swap", remind);
 remind();
 
-// A browser may evict storage that it has not marked as persistent. Safari does after a week.
-const evictable = document.querySelector("[data-evictable]");
-if (evictable && isUnwritten) evictable.hidden = Boolean(await navigator.storage?.persisted?.());
+// The phrase signs in, so a passkey must not leave it behind on a borrowed computer.
+const signOut = document.querySelector("form[action='/sign-out']");
+if (signOut && isFromPasskey) {
+  signOut.addEventListener("submit", (event) => {
+    event.preventDefault();
+    forgetWords(device).finally(() => signOut.submit());
+  });
+} else if (signOut) signOut.querySelector("[data-phrase-stays]").hidden = !isUnwritten;
 
 // The host's backup needs the recovery phrase. Add the phrase to the file until it is written down.
 document.addEventListener("click", async (event) => {
@@ -47,7 +55,7 @@ async function confirmPhrase() {
   document.getElementById("unrecorded").hidden = Boolean(answer?.ok);
   if (!answer?.ok) return;
   await forgetWords(device);
-  location.assign("/node");
+  location.assign(localUrl(new URLSearchParams(location.search).get("next"), "/node"));
 }
 
 // A browser that does not have the phrase can still check a copy against the account's root key.

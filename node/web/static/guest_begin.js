@@ -1,14 +1,15 @@
 // The guest sign-up page. Generates the recovery phrase and root key and sends a device certificate
 // to the host, or decrypts a backup that the guest provides. The phrase is never sent anywhere.
 import "./place_picker.js";
+import { pause, postJson, Refusal, resultOf } from "./host_requests.js";
 import { certificate, makeWords, openBackup, rootOf, seal } from "./keys.js";
-import {
-  areOnPaper, forgetWords, keepWords, keptCopies, listWords, partedCopy, sealLink,
-} from "./kept.js";
+import { forgetWords, keepWords, keptCopies, noteSignUp, partedCopy, sealLink } from "./kept.js";
+import { createPasskey, hasPasskeys } from "./passkeys.js";
+import { provePhrase } from "./phrase_sign_in.js";
 
-const here = location.pathname;
 const find = (id) => document.getElementById(id);
-const pause = (ms) => new Promise((done) => setTimeout(done, ms));
+const { link: here, listing, offline } = find("begin").dataset;
+const BUSY_RETRY_MS = 5000;
 const LOOKS = 30;
 const LOOK_EVERY_MS = 1000;
 
@@ -18,15 +19,8 @@ function tell(name, text = "") {
   if (text) document.querySelector(`[data-wrong=${name}] span`).textContent = text;
 }
 
-async function asked(answer) {
-  const found = await answer.json();
-  if (answer.ok) return found;
-  throw new Error([found.error.message, found.error.hint].join(" "));
-}
-
-const known = await asked(await fetch(`${here}/device`));
-const words = await makeWords();
-listWords(find("words"), words);
+// The key of a link that is not stored changes when the host restarts, so fetch it as late as possible.
+const deviceKey = async () => (await resultOf(await fetch(`${here}/device`))).device;
 
 function chip(name, value, text) {
   const label = document.createElement("label");
@@ -38,50 +32,75 @@ async function during(form, name, work) {
   tell("");
   const button = form.querySelector("button.main");
   button.disabled = true;
-  find("busy").hidden = false;
+  form.querySelector("[data-busy]").hidden = false;
   try {
     await work();
   } catch (error) {
-    tell(name, error.message);
+    tell(name, error instanceof Refusal ? error.message : offline);
   } finally {
     button.disabled = false;
-    find("busy").hidden = true;
+    form.querySelector("[data-busy]").hidden = true;
   }
 }
 
-// A user who has written the phrase down must enter two of its words while the phrase is hidden.
-const written = document.getElementsByName("written");
-const paper = find("paper");
-function askPaper() {
-  const [isOnPaper] = [...written].map((one) => one.checked);
-  find("words").hidden = isOnPaper;
-  paper.hidden = paper.disabled = !isOnPaper;
+// A repeated attempt uses the same phrase and passkey, because the earlier one may have succeeded.
+const words = await makeWords();
+let passkey = null;
+let attemptedDevice = null;
+
+async function createAccount(root, fields) {
+  const device = await deviceKey();
+  await keepWords(device, words);  // before anything depends on the phrase
+  if (attemptedDevice && attemptedDevice !== device) await forgetWords(attemptedDevice);
+  attemptedDevice = device;
+  await postJson(`${here}/device`, { ...fields, certificate: await certificate(root, device) });
 }
-for (const one of written) one.addEventListener("change", askPaper);
+
+async function whenAdmitted(attempt) {
+  const notice = document.querySelector("[data-waiting]");
+  try {
+    for (;;) {
+      try {
+        return await attempt();
+      } catch (error) {
+        if (error.status !== 429) throw error;
+      }
+      notice.hidden = false;
+      notice.scrollIntoView({ block: "nearest" });
+      await pause(BUSY_RETRY_MS * (0.5 + Math.random()));
+    }
+  } finally {
+    notice.hidden = true;
+  }
+}
+
+async function signUp(form) {
+  const place = await find("place-picker").settle();
+  if (place === null) return;
+  const name = find("name").value.trim();
+  // A guest who cancels is asked again before their first listing or request.
+  if (form.elements.passkey.value === "later") passkey = null;
+  else passkey ??= await createPasskey({ challenge: here, name, words }).catch(() => null);
+  const root = await rootOf(words.join(" "));
+  const fields = { name, place, passkey, time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone };
+  try {
+    await whenAdmitted(() => createAccount(root, fields));
+  } catch (error) {
+    // The account exists if only the response was lost.
+    const existing = attemptedDevice && await provePhrase(root).catch(() => null);
+    if (!existing) throw error;
+    await fetch(existing.enter);
+  }
+  noteSignUp();
+  if (!listing) return location.replace("/");
+  const isUp = () => fetch("/state").then(({ ok }) => ok, () => false);
+  for (let look = 0; look < LOOKS && !await isUp(); look += 1) await pause(LOOK_EVERY_MS);
+  location.replace(`/arriving?thing=${listing}`);
+}
 
 find("begin").addEventListener("submit", (event) => {
   event.preventDefault();
-  if (!paper.disabled && !areOnPaper(words, paper)) {
-    for (const one of written) one.checked = false;
-    askPaper();
-    return tell("paper");
-  }
-  during(event.target, "begin", async () => {
-    const place = await find("place-picker").settle();
-    if (place === null) return;
-    // Store the phrase, unless it is on paper, before anything depends on it.
-    await (paper.disabled ? keepWords(known.device, words) : forgetWords(known.device));
-    const root = await rootOf(words.join(" "));
-    const body = { certificate: await certificate(root, known.device), name: find("name").value, place };
-    const headers = { "Content-Type": "application/json" };
-    const query = paper.disabled ? "" : "?phrase=confirmed";
-    const answer = await fetch(`${here}/device${query}`, { method: "POST", headers, body: JSON.stringify(body) });
-    const { path } = await asked(answer);
-    if (!location.search) return location.replace(path);
-    // The user came from a shared offer. Continue to that offer once the new node responds.
-    for (let look = 0; look < LOOKS && !(await fetch("/state")).ok; look += 1) await pause(LOOK_EVERY_MS);
-    location.replace(`/arriving${location.search}`);
-  });
+  during(event.target, "begin", () => signUp(event.target));
 });
 
 async function chosenCopy() {
@@ -95,10 +114,10 @@ async function chosenCopy() {
 // for this root key. Return null if there is none, or if the user has yet to choose between
 // several.
 let places = [];
-async function knownPlace(proof) {
+function knownPlace(devices) {
   const chosen = find("known").querySelector(":checked");
   if (chosen) return places[chosen.value];
-  places = (await asked(await fetch(`${here}/known?certificate=${proof}`))).devices;
+  places = devices;
   if (places.length === 1) return places[0];
   find("known").hidden = !places.length;
   find("known").replaceChildren(...places.map(({ name, at_ms }, at) => {
@@ -141,22 +160,32 @@ find("back").addEventListener("submit", (event) => {
     if (!root) return tell(typed ? "words" : "wordless");
     let body = copy.length && await openBackup(root, copy);
     if (copy.length && !body) return tell("copy");
-    const proof = await certificate(root, known.device);
+    const device = await deviceKey();
+    const proof = await certificate(root, device);
+    const known = await resultOf(await fetch(`${here}/known?certificate=${proof}`));
+    if (known.is_here && body && find("already-here").hidden) return find("already-here").removeAttribute("hidden");
+    if (known.is_here && event.target.elements.existing.value === "keep") return location.replace((await provePhrase(root)).enter);
     let way = `${here}/copy?certificate=${proof}`;
     if (!body) {
-      const place = await knownPlace(proof);
+      const place = knownPlace(known.devices);
       if (!place) return tell(places.length ? "several" : "none");
       body = await neighboursCopy(root, proof, place);
       way += `&device=${place.device}`;
     }
-    if (saved) await keepWords(known.device, saved.split(" "));
+    if (saved) await keepWords(device, saved.split(" "));
     else way += "&phrase=confirmed";
     const answer = await fetch(way, { method: "POST", body });
-    const { path, replaces, enter } = await asked(answer);
+    const { path, replaces, enter } = await resultOf(answer);
     if (enter) await fetch(enter); // signs in to the account of an interrupted attempt
     location.replace(await blockOld(root, replaces) ? path : `/node/leave?device=${replaces}`);
   });
 });
+
+// Without a screen lock or password manager, "Now" would ask for a security key or a second device.
+const [now, later] = find("begin").elements.passkey;
+now.disabled = !hasPasskeys;
+find("no-passkeys").hidden = hasPasskeys;
+if (!hasPasskeys || !await PublicKeyCredential.isUserVerifyingPlatformAuthenticatorAvailable().catch(() => false)) later.checked = true;
 
 const copies = await keptCopies();
 find("kept").hidden = !copies.length;

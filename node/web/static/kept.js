@@ -61,12 +61,12 @@ async function vault(mode) {
   return (await done(opening)).transaction("words", mode).objectStore("words");
 }
 
-export async function keepWords(device, words) {
+export async function keepWords(device, words, { isFromPasskey = false } = {}) {
   const key = await crypto.subtle.generateKey({ name: "AES-GCM", length: 256 }, false, ["encrypt", "decrypt"]);
   const way = { name: "AES-GCM", iv: crypto.getRandomValues(new Uint8Array(12)) };
   const sealed = await crypto.subtle.encrypt(way, key, new TextEncoder().encode(words.join(" ")));
-  await done((await vault("readwrite")).put({ key, way, sealed }, device));
-  navigator.storage?.persist?.();  // This is the only copy, so ask the browser not to evict it.
+  await done((await vault("readwrite")).put({ key, way, sealed, isFromPasskey }, device));
+  navigator.storage?.persist?.();  // This may be the only copy, so ask the browser not to evict it.
 }
 
 async function sealedWords(device) {
@@ -85,6 +85,16 @@ export async function devicesWithWords() {
 export async function areWordsKept(device) {
   return await sealedWords(device) !== undefined;
 }
+
+export async function areWordsFromPasskey(device) {
+  return Boolean((await sealedWords(device))?.isFromPasskey);
+}
+
+// The first visit ends when its tab is closed, or after an hour: phones keep tabs open for weeks.
+const SIGNED_UP = "passby-signed-up";
+const FIRST_VISIT_MS = 3_600_000;
+export const noteSignUp = () => sessionStorage.setItem(SIGNED_UP, Date.now());
+export const isFirstVisit = () => Math.abs(Date.now() - sessionStorage.getItem(SIGNED_UP)) < FIRST_VISIT_MS;
 
 export async function keptWords(device) {
   const held = await sealedWords(device);

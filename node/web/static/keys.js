@@ -84,6 +84,12 @@ export function seal(root, device, seq, id, atMs = Date.now()) {
   return stated(root, SEAL, device, seq, etc.hexToBytes(id), atMs);
 }
 
+// Sign a host's sign-in challenge. The signature is of no use at any other origin.
+export async function signInProof(root, origin, challenge) {
+  const signature = await signAsync(joined(ascii(`passby sign-in 1\0${origin}\0${challenge}`)), root.seed);
+  return { root: etc.bytesToHex(root.public), signature: etc.bytesToHex(signature) };
+}
+
 // Decrypt a backup (a libsodium sealed box). Return null if the file is not a backup for this key.
 export async function openBackup(root, file) {
   if (BACKUP.some((byte, at) => file[at] !== byte)) return null;

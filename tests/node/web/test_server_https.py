@@ -242,12 +242,9 @@ def test_a_hosted_guests_shared_offer_is_public_until_it_is_unshared(
     assert len(page) < 4000
     assert phone.ask(f"{named}.jpg")[0] == 200
     assert "passby://join/" in phone.ask(f"{named}/ask")[2]
-    assert f'href="/come?thing={lot["id"][:12]}"' in phone.ask(f"{named}/ask")[2]
+    assert f'data-listing="{lot["id"][:12]}"' in phone.ask(f"{named}/ask")[2]
     assert phone.ask("/come")[0] == 200
-    came, _, told = phone.ask("/come", b"name=Marta", Content_Type=form)
-    is_busy = "This server" in told  # a busy server accepts no new guests
-    assert came == (403 if is_busy else 303)
-    assert is_busy or "Marta 2" in [one.name for one in guests.invited(_now_ms())]
+    assert phone.ask("/come", b"name=Marta", Content_Type=form)[0] == 303
     assert phone.ask(f"{named}/ask", Cookie=held)[0] == 303
     assert phone.ask(f"/thing/{lot['id'][:12]}", Cookie=held)[0] == 200
 

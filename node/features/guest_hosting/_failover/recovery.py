@@ -28,6 +28,10 @@ class SpentInviteError(RefusedError):
     """An invite is used or expired, so its holder must not be passed on to another node."""
 
 
+class AlreadyHereError(RefusedError):
+    """The account is on this host, so its owner should sign in instead of moving it."""
+
+
 class Recovering(InvitedGuest, frozen=True):
     """The holder of a recovery link, who can only restore an account."""
 
@@ -82,10 +86,7 @@ class Recovery:
                 if (own := certificate_of(self._guests, name)) and own.device in here:
                     return Unfinished(name, own.device, min(elsewhere))
         if here:
-            raise RefusedError(
-                _("Your account is already on this server."),
-                _("Open your sign-in link, or ask your host for a new one."),
-            )
+            raise AlreadyHereError(_("Your account is already on this server."))
         if not elsewhere:
             raise RefusedError(
                 _("This server doesn't recognise this recovery phrase."),

@@ -58,7 +58,7 @@ def test_only_session_cookies_from_an_earlier_release_are_upgraded_to_the_host_p
 def test_the_recovery_phrase_reminder_is_shown_to_new_guests_but_not_to_legacy_guests(
     ada: Operator,
 ) -> None:
-    warning = "This browser may delete your recovery phrase."
+    warning = "data-later-visit"
     new = ada.take("Nina")
     assert warning in new.get("/").page
     old = new._replace(cookie=_add_guest(ada.guests, "Olga"))

@@ -285,11 +285,7 @@ async def test_a_recovery_link_accepts_only_guests_of_a_partner_host_and_only_on
 
 
 @simulated_test
-async def test_an_uninvited_signup_is_forwarded_only_to_a_partner_host_with_open_signup(
-    town, monkeypatch
-):
-    for module in ("signup", "_passed_sign_ups"):  # the test machine may be busy
-        monkeypatch.setattr(f"passby.node.features.guest_hosting.{module}.check_load", bool)
+async def test_an_uninvited_signup_is_forwarded_only_to_a_partner_host_with_open_signup(town):
     elm, oak = await town.community("Elm", "Oak")
 
     async def link(*, invited):

@@ -23,7 +23,6 @@ from passby.node.features.guest_hosting.guest_store import (
 )
 from passby.node.features.guest_hosting.limits import (
     COMING_FOR_MS,
-    COMING_MAX,
     MachineResources,
     check_load,
     check_space,
@@ -109,17 +108,17 @@ def test_a_full_or_overloaded_host_accepts_no_more_guests(tmp_path: Path) -> Non
 
 @pytest.mark.long
 @pytest.mark.slow
-def test_pending_open_signups_are_limited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_guests_and_personal_links_hold_a_place(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     roomy = MachineResources(load=0, memory=2**40, disk=2**40)
     monkeypatch.setattr("passby.node.features.guest_hosting.signup.room_at", lambda _: roomy)
     guests = Guests(tmp_path)
-    kept = guests.invite("Eva", 1)
-    links = [let_come(guests, " Eva ", 1) for _ in range(COMING_MAX)]
-    assert len({kept, *links}) == 1 + COMING_MAX
-    assert guests.invited_by(kept, 1)
-    with pytest.raises(RefusedError, match="can't accept new guests"):
-        let_come(guests, "Eva", 1)
-    assert let_come(guests, "Eva", COMING_FOR_MS + 1)
+    assert len({let_come(guests, " Eva ", 1) for _ in range(100)}) == 100
+    assert list(tmp_path.iterdir()) == []
+    for number in range(open_places(guests)):
+        guests.invite(f"Invited {number}", COMING_FOR_MS * 2, invite="passby://join/x")
+    assert let_come(guests, "Eva", COMING_FOR_MS * 3)
     for number in range(open_places(guests)):
         guests.invite(f"Flat {number}", COMING_FOR_MS * 2)
     with pytest.raises(RefusedError, match="can't accept new guests"):
