@@ -40,6 +40,7 @@ def host(playwright, tmp_path_factory):
 def phone(host):
     with passkey_phone(host) as opened:
         yield opened
+        print(opened.page.url, opened.page.locator("main").all_inner_texts())  # shown on failure
 
 
 def sign_up_from_listing(phone, listing, name):

@@ -75,7 +75,8 @@ async function whenAdmitted(attempt) {
 }
 
 async function signUp(form) {
-  const place = await find("place-picker").settle();
+  const isPlaceBlank = !form.elements.place.value.trim() && !form.elements["place-at"]?.value;
+  const place = isPlaceBlank ? "" : await find("place-picker").settle();
   if (place === null) return;
   const name = find("name").value.trim();
   // A guest who cancels is asked again before their first listing or request.
