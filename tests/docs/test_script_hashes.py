@@ -13,6 +13,6 @@ def test_the_published_script_hashes_are_current() -> None:
     page = (ROOT / "docs" / "reference" / "api" / "guest-setup.md").read_text(encoding="utf-8")
     published = dict(re.findall(r"\| `(\w+\.js)` \| `([^`]*)` \|", page))
     assert published.keys() >= {"keys.js", "guest_begin.js", "guest.js", "kept.js"}
-    scripts = ROOT / "node" / "web" / "static"
-    actual = {name: sha256((scripts / name).read_bytes()).hexdigest() for name in published}
+    scripts = {path.name: path for path in ROOT.glob("node/**/static/*.js")}
+    actual = {name: sha256(scripts[name].read_bytes()).hexdigest() for name in published}
     assert published == actual

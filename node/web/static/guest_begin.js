@@ -10,6 +10,7 @@ import { provePhrase } from "./phrase_sign_in.js";
 const find = (id) => document.getElementById(id);
 const { link: here, listing, offline } = find("begin").dataset;
 const BUSY_RETRY_MS = 5000;
+const DROPS_MAX = 2;  // Dropped connections that are retried before the user sees an error.
 const LOOKS = 30;
 const LOOK_EVERY_MS = 1000;
 
@@ -59,10 +60,11 @@ async function createAccount(root, fields) {
 async function whenAdmitted(attempt) {
   const notice = document.querySelector("[data-waiting]");
   try {
-    for (;;) {
+    for (let drops = 0; ;) {
       try {
         return await attempt();
       } catch (error) {
+        if (error instanceof TypeError && ++drops <= DROPS_MAX) continue;
         if (error.status !== 429) throw error;
       }
       notice.hidden = false;
