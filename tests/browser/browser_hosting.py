@@ -186,7 +186,11 @@ def test_enabling_hosting_in_settings_lets_a_guest_request_an_item_over_https(
             page.goto(f"{home}/hosting")
             page.get_by_text("Cleo", exact=True).click()
             page.get_by_label("I understand that Cleo").check()
+            page.get_by_label("Erase their data").check()
+            check_page(page, "hosting-remove")
             page.get_by_role("button", name="Remove guest").click()
+            expect(page.get_by_text("Their data was erased here.")).to_be_visible()
+            assert not list(ada.home.path.glob("guests/.left/*"))
             expect(page.get_by_text("1 guest")).to_have_count(0)
             assert ada.get("/v1/hosting")["guests"] == []
             page.get_by_role("button", name="Check again").click()

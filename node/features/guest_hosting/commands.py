@@ -27,7 +27,7 @@ from passby.node.home.guest_address import managed_domain, usable_guests_origin
 from passby.node.home.shell_quoting import shell_word
 from passby.node.home.tls_certificate import guests_origin
 from passby.node.parsing.display_formatting import numeric_date
-from passby.protocol.errors import LocalError, RefusedError
+from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
@@ -495,31 +495,61 @@ def _safety_label(record: dict[str, Any]) -> str:
     return "" if record.get("second_copy", True) else ", " + _("no second copy")
 
 
-@host_command.add("remove", "passby community host remove Marta")
+@host_command.add(
+    "remove", "passby community host remove Marta", "passby community host remove Marta --erase"
+)
 @click.argument("name", nargs=-1, required=True)
-def host_remove(session: Session, *, name: tuple[str, ...]) -> None:
-    """Remove a guest's node or an unused invite link.
+@click.option("--erase", is_flag=True, help="Erase the guest's data instead of archiving it.")
+@click.option("--yes", is_flag=True, expose_value=False, help="Do not ask for confirmation.")
+def host_remove(session: Session, *, name: tuple[str, ...], erase: bool = False) -> None:
+    """Close a guest's account, or revoke an unused invite link.
 
-    The guest's data stays on your disk until you delete it. This command prints its location.
+    This deletes the guest's listings, cancels their open trades and archives their data on your
+    disk. For a guest who has moved, it only frees the place. --erase deletes the data on every node
+    of your community, and also works for a guest whom you removed earlier.
     """
-    from passby.node.features.guest_hosting.guest_admin import remove_guest
+    from passby.node.features.guest_hosting._closing import directories, removal
     from passby.node.features.guest_hosting.guest_store import normalise_name
 
     guest_name, guests = normalise_name(" ".join(name)), _guests(session)
-    if guest_name not in guests.names() and guests.uninvite(guest_name):
-        result = {"name": guest_name, "left": None}
+    archives = directories.archives(guests) if erase else []
+    is_archived = any(guest_name in (path.name, directories.name_of(path)) for path in archives)
+    is_hosting = session.home.config().guests != "off"
+    if is_archived or guest_name in guests.names():
+        _confirm_removal(session, guest_name, erase=erase, is_hosting=is_hosting)
+    elif guests.uninvite(guest_name):
+        result = {"name": guest_name, "left": None, "erased": False}
         session.out(result, lambda: [_("{name}’s link is no longer valid.", name=guest_name)])
         return
-    command = session.line(f"community host remove {shell_word(guest_name)}")
+    command = session.line(f"community host remove {shell_word(guest_name)}" + " --erase" * erase)
     hint = _("Try again: {command}", command=command)
-    archive_path = remove_guest(guests, guest_name, formatting.now_ms(), hint)
+    archive = removal.remove(guests, guest_name, formatting.now_ms(), erase=erase, retry_hint=hint)
     session.out(
-        {"name": guest_name, "left": str(archive_path)},
+        {"name": guest_name, "left": archive and str(archive), "erased": archive is None},
         lambda: [
             _("Removed guest {name}.", name=guest_name),
-            _("Their data was moved to {folder}.", folder=archive_path),
+            _("Their data was moved to {folder}.", folder=archive)
+            if archive
+            else _("Their data was erased here. Your community's other nodes follow when online."),
         ],
     )
+    if is_hosting and session.home.daemon_pid() is None:
+        session.note(_("Your node isn't running. It will finish the removal at its next start."))
+
+
+def _confirm_removal(session: Session, name: str, *, erase: bool, is_hosting: bool) -> None:
+    """Ask in a terminal. A script needs `--yes` only to erase."""
+    from passby.node.features.guest_hosting._closing import consequences
+
+    guests = _guests(session)
+    if erase and not (session.can_ask or has_yes()):
+        raise UsageError(consequences.of_erasure(), "To confirm, add --yes")
+    if name in guests.names():
+        session.note(consequences.of_removal(guests, name, is_hosting=is_hosting))
+    if erase:
+        session.note(consequences.of_erasure())
+    if session.can_ask and not has_yes():
+        agree(_("Erase {name}’s data?", name=name) if erase else _("Remove {name}?", name=name))
 
 
 @host_command.add(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, TypedDict
 
 from msgspec import Meta
@@ -255,19 +256,26 @@ class HostingFeature(NodeFeature):
         return {"link": await pass_on(self._node, SignUp(name, invited, invite))}
 
     @route("POST /v1/hosting/remove")
-    async def remove(self, name: _Text) -> RemovedGuest:
-        """Remove a guest. Their data stays on your disk until you delete it.
+    async def remove(self, name: _Text, *, erase: bool = False) -> RemovedGuest:
+        """Close a guest's account, and archive or erase their data.
+
+        This deletes their listings, cancels their open trades and ends your vouch. For a guest who
+        has moved, it only frees the place. After two minutes the request fails, and the node
+        finishes by itself.
 
         Args:
             name: The guest's name, as listed by `GET /v1/hosting`.
+            erase: True deletes the data on every node of the community. This also works for a guest
+                who was removed earlier.
         """
         import trio
 
-        from passby.node.features.guest_hosting.guest_admin import remove_guest
+        from passby.node.features.guest_hosting._closing import removal
 
-        now_ms = _ms(datetime.now(UTC))
-        path = await trio.to_thread.run_sync(remove_guest, self._guests, name, now_ms)
-        return {"name": name, "left": str(path)}
+        remove = partial(removal.remove, self._guests, name, _ms(datetime.now(UTC)), erase=erase)
+        # The thread waits for this node's own tasks, so it must not delay a shutdown.
+        archive = await trio.to_thread.run_sync(remove, abandon_on_cancel=True)
+        return {"name": name, "left": str(archive or ""), "erased": archive is None}
 
 
 def _hosting_settings(config: Config) -> list[object]:

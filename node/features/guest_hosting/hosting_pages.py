@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from datetime import datetime
+from functools import partial
 from typing import Final
 
 from markupsafe import Markup
 from starlette.responses import HTMLResponse, Response
 
+from passby.node.features.guest_hosting._closing import consequences as _consequences
 from passby.node.features.guest_hosting._failover import files as _files
 from passby.node.features.guest_hosting._server_warnings import guest as _guest_warnings
 from passby.node.features.guest_hosting._tunnel import pages as _tunnel_pages
+from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.features.guest_hosting.hosting_api import HostingFeature
 from passby.node.features.guest_hosting.hosting_settings import LETS_ENCRYPT_TERMS
 from passby.node.features.guest_hosting.responses import HostingStatus
@@ -46,6 +49,9 @@ async def _show(context: RequestContext) -> Response:
         terms_url=LETS_ENCRYPT_TERMS,
         until=certificate and day(certificate["until_ms"]),
         retry=retry_ms and formatting.moment(retry_ms, context.now_ms, context.zone),
+        removal_text=partial(_consequences.of_removal, Guests(context.node.home)),
+        erasure_text=_consequences.of_erasure(),
+        done=context.query.get("done", ""),
     )
 
 
@@ -93,8 +99,9 @@ async def _sign_in_link(context: RequestContext) -> Response:
 
 
 async def _remove(context: RequestContext) -> Response:
-    await context.do(_hosting(context).remove, name=context.form.get("name", ""))
-    return context.redirect(_PAGE)
+    name, erase = context.form.get("name", ""), "erase" in context.form
+    result = await context.do(_hosting(context).remove, name=name, erase=erase)
+    return context.redirect(f"{_PAGE}?done={'erased' if result['erased'] else 'archived'}")
 
 
 async def _settings_row(context: RequestContext) -> Markup:

@@ -101,8 +101,10 @@ class RemovedGuest(TypedDict):
 
     Attributes:
         name: The guest's name.
-        left: The folder in which the guest's data stays until you delete it.
+        left: The folder in which the guest's data is archived, or "" if it was erased.
+        erased: True if the data was erased.
     """
 
     name: str
     left: str
+    erased: bool
