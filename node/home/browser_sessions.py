@@ -333,7 +333,7 @@ class BrowserSessions:
             raise RefusedError(_("No signed-in browser has this ID."))
         return match
 
-    def rename(self, session_id: str, name: str) -> None:
+    def _rename(self, session_id: str, name: str) -> None:
         """Change the label under which a session is listed."""
         self._store(msgspec.structs.replace(self.find(session_id), name=name))
 

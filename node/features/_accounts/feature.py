@@ -74,7 +74,7 @@ class AccountFeature(NodeFeature):
         )
         self._notify(text, "/node#phones")
         if not self._node.passes.find(session_id).name:
-            self._node.passes.rename(session_id, browser)
+            self._node.passes._rename(session_id, browser)  # noqa: SLF001 - not a public API
 
     def _notify(self, text: str, link: str) -> None:
         now_ms = self._node.participant.clock()

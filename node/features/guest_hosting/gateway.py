@@ -35,6 +35,7 @@ from passby.node.features.guest_hosting import _capacity, _sign_out
 from passby.node.features.guest_hosting._failover import files as _files
 from passby.node.features.guest_hosting._failover import recovery as _recovery
 from passby.node.features.guest_hosting._sign_in import approvals as _approvals
+from passby.node.features.guest_hosting._sign_in import clients as _clients
 from passby.node.features.guest_hosting._sign_in import pages as _sign_in_pages
 from passby.node.features.guest_hosting._sign_in import routes as _sign_in_routes
 from passby.node.features.guest_hosting._sign_up import open_links as _open_links
@@ -143,7 +144,8 @@ class GuestGateway:
         self._disk_quota = GuestDiskQuota(guests)
         is_behind_proxy = bool(names.link) and names.certificate is None
         self._anonymous_rate_limits = SignupRateLimiter(guests, is_led=is_behind_proxy)
-        approvals, client_of = _approvals.Approvals(), self._anonymous_rate_limits.client_address
+        approvals = _approvals.Approvals()
+        client_of = partial(_clients.address_of, is_behind_proxy=is_behind_proxy)
         self._sign_in_pages = _sign_in_pages.SignInPages(
             guests, approvals, client_of, is_open=is_open
         )

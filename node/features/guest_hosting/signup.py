@@ -24,7 +24,6 @@ import msgspec
 import trio
 from jinja2 import Environment
 from msgspec import Meta
-from starlette.datastructures import Headers
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
@@ -45,6 +44,7 @@ from passby.node.features._accounts import passkeys as _passkeys
 from passby.node.features.guest_hosting import _capacity
 from passby.node.features.guest_hosting._failover import recovery as _recovery
 from passby.node.features.guest_hosting._sign_in import accounts as _accounts
+from passby.node.features.guest_hosting._sign_in import clients as _clients
 from passby.node.features.guest_hosting._sign_in import routes as _sign_in_routes
 from passby.node.features.guest_hosting._sign_up import admission as _admission
 from passby.node.features.guest_hosting._sign_up import open_links as _open_links
@@ -71,7 +71,6 @@ from passby.node.home.data_directory import Home
 from passby.node.home.named_places import OwnPlaces, home_cell
 from passby.node.i18n.catalogue import catalogue
 from passby.node.messages.backup_host import kept_devices, read_kept
-from passby.node.network.subnets import owner_of, read_ip
 from passby.node.network.token_bucket import Buckets
 from passby.node.parsing.json_value import Json
 from passby.node.trust.display_names import held_name
@@ -586,19 +585,9 @@ class SignupRateLimiter:
         """
         path_match = _SIGNUP_PATH.match(scope["path"])
         invitation = path_match and self._guests.invited_by(path_match[1], machine_clock())
-        bucket_key = (
-            f"invited {invitation.name}" if invitation else f"{self.client_address(scope)} {called}"
-        )
+        client = _clients.address_of(scope, is_behind_proxy=self._is_behind_proxy)
+        bucket_key = f"invited {invitation.name}" if invitation else f"{client} {called}"
         return self._buckets.take(bucket_key, time.monotonic())
-
-    def client_address(self, scope: Scope) -> str:
-        """Return the client's IP address, or its subnet for IPv6.
-
-        Behind a reverse proxy, this is the last address in `X-Forwarded-For`.
-        """
-        forwarded_ip = Headers(scope=scope).get("x-forwarded-for", "").rpartition(",")[2].strip()
-        use_forwarded = self._is_behind_proxy and read_ip(forwarded_ip) is not None
-        return owner_of(forwarded_ip if use_forwarded else str((scope.get("client") or [""])[0]))
 
 
 # Sign-up links created on demand: for the holder of an invite, or for anyone with open sign-up.

@@ -7,6 +7,7 @@ accounts        finds the account of a passkey, an email address or a root key
 phrase          verifies a signature made with the recovery phrase
 email_codes     issues, sends and checks the codes
 approvals       requests that wait for a signed-in browser
+clients         the network address by which attempts are counted
 routes          the JSON routes of the sign-in page, and their rate limit
 pages           the sign-in page and the approval page
 """
