@@ -24,7 +24,7 @@ ALLOWED = {
     "node/parsing/times.py": 3,  # the default for an account without a zone
     "node/trade/_pickup_note.py": 1,  # the text has an offset
     "node/version.py": 1,  # formats `gmtime`
-    "node/web/_time_zones/pages.py": 2,  # shows the default
+    "node/web/_time_zones/pages.py": 3,  # shows the default, and compares with it
 }
 
 

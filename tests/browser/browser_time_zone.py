@@ -69,7 +69,7 @@ def test_a_guest_adopts_the_time_zone_of_the_phone_once_and_can_change_it(browse
         check_layout(page)
         page.get_by_role("link", name="Continue").click()
         page.get_by_text("Check your saved times.").wait_for()
-        assert guest.post("/node/time-zone/adopt", time_zone="Asia/Tokyo").status == 204
+        assert guest.post("/node/time-zone/adopt", time_zone="Asia/Tokyo").status == 200
         assert home.config().time_zone == "America/Phoenix"
 
         page.goto(f"{guest.origin}/node")

@@ -52,17 +52,18 @@ async def _adopt(visit: RequestContext) -> Response:
     """Give a guest who has no time zone the browser's.
 
     Returns the path of the page that explains the change, or status 204 if no time has changed.
+    If another page came first, its zone stays. The caller shows old times, so it gets the path.
     """
-    name = visit.form.get("time_zone", "")
-    if not visit.is_hosted or visit.node.settings.time_zone or not is_known(name):
+    name = visit.node.settings.time_zone or visit.form.get("time_zone", "")
+    if not visit.is_hosted or not is_known(name):
         return Response(status_code=204)
     await visit.call(visit.node.admin.change, key="time_zone", value=name)
     zone = ZoneInfo(name)
-    if _have_same_clock(zone, visit.zone, visit.now_ms):
+    if _have_same_clock(zone, _system_zone(), visit.now_ms):
         return Response(status_code=204)
     # The guest may have left the page before the response arrives.
     text = _("Your time zone is now {zone}. Check your saved times.", zone=labels.label(zone))
-    key = notice_id("time zone", name)
+    key = notice_id("time zone")
     visit.node.notices.add(Notice(key, "reminder", text, visit.now_ms, link=_REVIEW_PATH))
     await visit.node.notices.try_save()
     return JSONResponse({"path": _REVIEW_PATH})

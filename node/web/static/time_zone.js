@@ -6,11 +6,15 @@
   const button = document.querySelector("#device-zone button");
 
   const adopt = async () => {
+    // Never interrupt a link or a form. A notification leads to the same page.
+    let isLeaving = false;
+    addEventListener("beforeunload", () => { isLeaving = true; });
     const body = new URLSearchParams({ time_zone: zone });
-    const response = await fetch("/node/time-zone/adopt", { method: "POST", body });
+    const response = await fetch("/node/time-zone/adopt", { method: "POST", body, keepalive: true });
     if (response.status !== 200) return;
+    const { path } = await response.json();
     const next = location.pathname + location.search + location.hash;
-    location.replace(`${(await response.json()).path}?${new URLSearchParams({ next })}`);
+    if (!isLeaving) location.replace(`${path}?${new URLSearchParams({ next })}`);
   };
 
   if (zone && !button) {
