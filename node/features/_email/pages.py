@@ -32,6 +32,7 @@ async def _show(context: RequestContext) -> Response:
         address=account.state.address,
         is_subscribed=account.state.is_subscribed,
         pending_address=pending.address if pending else None,
+        is_resent="resent" in context.query,
         next_path=_next_path(context),
     )
     response.headers["Cache-Control"] = "no-store"
@@ -43,6 +44,9 @@ async def _change(context: RequestContext) -> Response:
     match context.form.get("step"):
         case "send":
             await account.request_code(context.form.get("address", ""))
+        case "resend":
+            await account.request_code(context.form.get("address", ""))
+            return context.redirect(f"{_PAGE}?resent=1&next={quote(next_path)}")
         case "confirm":
             await account.confirm(context.form.get("code", ""))
             return context.redirect(next_path or _PAGE)

@@ -64,12 +64,15 @@ async def test_the_daily_limit_survives_restarts_and_removal(home, mail, mock_cl
     await load(home).request_code(OLD)
 
 
-async def test_all_accounts_share_the_limits_for_a_mailbox_and_for_the_host(home, mail):
+async def test_all_accounts_share_the_limits_for_a_mailbox_and_for_the_host(
+    home, monkeypatch, mail
+):
+    monkeypatch.setattr(quota, "HOST_CODES_PER_DAY", 13)
     for number in range(quota.MAILBOX_CODES_PER_DAY):
         assert quota.take(home, f"n.ew+{number}@example.net", CLOCK())
     with pytest.raises(RefusedError, match="Too many"):
         await load(home).request_code(NEW)
-    others = sum(quota.take(home, f"{number}@example.net", CLOCK()) for number in range(210))
+    others = sum(quota.take(home, f"{number}@example.net", CLOCK()) for number in range(5))
     assert others == quota.HOST_CODES_PER_DAY - quota.MAILBOX_CODES_PER_DAY
     assert mail.inbox.empty()
 

@@ -106,6 +106,7 @@ async def test_an_email_that_may_have_arrived_is_not_repeated(user, autojump_clo
     assert len(await user.subjects_within(600)) == 1
 
 
+@pytest.mark.long
 async def test_emails_slow_down_on_a_busy_day(user, autojump_clock):
     for number in range(BUSY_AFTER + 1):
         await user.notify(str(number))

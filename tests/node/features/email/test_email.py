@@ -97,6 +97,8 @@ def test_a_guest_and_the_operator_confirm_are_notified_and_unsubscribe(tmp_path_
         refused = visit(PAGE, step="confirm", code="wrong", next=next_path)
         assert (refused.status, field in refused.page) == (422, True)
         code = code_in(mail.next_message())
+        assert "code again" in visit(visit(PAGE, step="resend", address=ADDRESS).location).page
+        assert code_in(mail.next_message()) == code
         assert visit(PAGE, step="confirm", code=code, next=next_path).location == next_path
         assert ADDRESS in str(list(ada.node("Marta").lines("/v1/everything")))
         assert PASSWORD not in str(list(ada.client.lines("/v1/everything")))
@@ -122,17 +124,21 @@ def test_a_guest_and_the_operator_confirm_are_notified_and_unsubscribe(tmp_path_
         wait_for("the message", lambda: len(queue_file(home).read().created_ms) == 3)
         wait_for("the acceptance", lambda: len(queue_file(ada.home).read().created_ms) == 2)
 
-    wait_for("Marta's node to stop", lambda: home.daemon_pid() is None)
-    for file in map(queue_file, (home, ada.home)):  # five minutes pass
-        file.write(Queue({key: at - UNREAD_FOR_MS for key, at in file.read().created_ms.items()}))
-
-    with running(ada):
+        # Both nodes restart, and find that five minutes have passed.
+        for file, node in ((queue_file(home), guest), (queue_file(ada.home), ada.client)):
+            created_ms = file.read().created_ms
+            file.write(Queue({key: at_ms - UNREAD_FOR_MS for key, at_ms in created_ms.items()}))
+            node.call("POST", "/v1/restart")
         to_ada, to_marta = sorted((mail.next_message() for _ in "12"), key=lambda sent: sent["To"])
         assert "Anfrage" in to_ada["Subject"]
         assert to_marta["Subject"] == "1 new message"
         assert f"{ORIGIN}/news/" in to_marta.get_content()
         assert "Oak Lane" not in to_marta.get_content()
         wait_for("Marta's pages", lambda: visit("/").status == 200)
+        wait_for(
+            "Ada's pages",
+            lambda: ada.is_younger_than(float("inf")) and ada.get("/v1/passes")["address"],
+        )
         for message, owner in ((to_marta, home), (to_ada, ada.home)):
             path = message["List-Unsubscribe"].strip("<>").removeprefix(ORIGIN)
             assert "Turn off" in http_request(gateway, path, Host="elm.example").page
