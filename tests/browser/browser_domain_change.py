@@ -5,6 +5,7 @@ import socket
 from contextlib import suppress
 from pathlib import Path
 
+import pytest
 from playwright.sync_api import expect
 from tests.browser.browser_hosting import _browser_that_trusts, _new_phone
 from tests.browser.browser_settings import PHONE, check_page
@@ -69,7 +70,7 @@ def _change_domain(page, ada):
     assert (ada.home.config().guests_board, ada.home.config().guests_open) == (True, False)
 
 
-def _fetch_phrase(phone, phrase):
+def _fetch_phrase_and_sign_in(phone, phrase):
     phone.goto(f"http://{DOMAIN}/messages")
     expect(phone).to_have_url(f"https://{DOMAIN}/messages")
     expect(phone.locator("[data-account]")).to_contain_text("Ina")
@@ -85,8 +86,13 @@ def _fetch_phrase(phone, phrase):
     assert phone.evaluate("navigator.clipboard.readText()") == phrase
     phone.get_by_role("link", name="Sign in at the new address").click()
     expect(phone).to_have_url(f"https://{NEW}/sign-in")
+    phone.get_by_text("Use your recovery phrase").click()
+    phone.get_by_label("Your recovery phrase").fill(phrase)
+    phone.locator("#by-phrase button").click()
+    expect(phone.locator("body[data-name=Ina]")).to_be_attached()
 
 
+@pytest.mark.long
 def test_the_old_domain_shows_the_new_address_and_the_browsers_phrase(request, tmp_path):
     if ran_in_private_network(request, tmp_path):
         return
@@ -105,7 +111,7 @@ def test_the_old_domain_shows_the_new_address_and_the_browsers_phrase(request, t
             phrase = _sign_up(phone, ada.command("add", "Ina", "--anyway")["link"])
             _change_domain(page, ada)
             assert _serial(authority) == first
-            _fetch_phrase(phone, phrase)
+            _fetch_phrase_and_sign_in(phone, phrase)
         with _new_phone(browser) as other_phone:
             other_phone.goto(f"https://{DOMAIN}/")
             expect(other_phone.get_by_text("This browser has no copy")).to_be_visible()

@@ -7,12 +7,13 @@ from pathlib import Path
 from urllib.parse import quote
 
 from starlette.applications import Starlette
-from starlette.datastructures import Headers
+from starlette.datastructures import Headers, MutableHeaders
 from starlette.responses import HTMLResponse
 from starlette.routing import Mount
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from passby.node.api.route_registration import language_in
+from passby.node.features._email import unsubscribe
 from passby.node.features.guest_hosting._domain_change.history import Address, AddressHistory
 from passby.node.home.config import Config
 from passby.node.home.guest_address import certificate_path
@@ -45,7 +46,14 @@ class FormerSites:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         host = Headers(scope=scope).get("host", "") if scope["type"] == "http" else ""
-        await (self._site if host.lower() in self._hosts else self._app)(scope, receive, send)
+        if self._current is None or host.lower() not in self._hosts:
+            await self._app(scope, receive, send)
+        elif unsubscribe.PATH.fullmatch(scope["path"]):
+            # The links in earlier emails must keep working, and RFC 8058 forbids a redirect.
+            MutableHeaders(scope=scope)["host"] = self._current.host
+            await self._app(scope, receive, send)
+        else:
+            await self._site(scope, receive, send)
 
     async def _show_page(self, scope: Scope, receive: Receive, send: Send) -> None:
         path = quote(scope["path"], errors="replace") if scope["method"] == "GET" else "/"

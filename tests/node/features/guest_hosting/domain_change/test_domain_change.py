@@ -83,11 +83,11 @@ def test_a_mistyped_domain_is_forgotten_and_a_former_name_can_be_used_again(home
     assert history.configured() == [Address(OLD)]
 
 
-async def test_no_request_for_a_former_name_reaches_the_gateway(home):
+async def test_only_unsubscribe_links_reach_the_gateway_from_a_former_name(home):
     passed_on = []
 
     async def gateway(scope, _receive, _send):
-        passed_on.append(scope["path"])
+        passed_on.append((dict(scope["headers"])[b"host"], scope["path"]))
 
     async def request(host, method, path):
         sent = []
@@ -105,7 +105,9 @@ async def test_no_request_for_a_former_name_reaches_the_gateway(home):
         assert status == 410
         assert f'href="{NEW}{target}"' in page
     await request(b"new.example", "GET", "/near")
-    assert passed_on == ["/near"]
+    link = f"/unsubscribe/{'0' * 8}/{'0' * 32}"
+    await request(b"old.example", "POST", link)
+    assert passed_on == [(b"new.example", "/near"), (b"new.example", link)]
 
 
 @simulated_test
