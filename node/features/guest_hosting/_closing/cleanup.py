@@ -62,8 +62,7 @@ class ClosedListings:
 
     async def _apply(self) -> None:
         node, previous = self._node, self._closed
-        closed = {key for key, fate in self._tombstones.read().items() if fate is not Fate.MOVED}
-        self._closed = closed - node.web_of_trust.own
+        self._closed = self._tombstones.closed_devices() - node.web_of_trust.own
         if changed := previous ^ self._closed:
             node.market.refresh_blocked(filter(node.chains.head_seq, changed))
         for device in sorted(self._closed):

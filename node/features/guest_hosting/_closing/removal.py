@@ -42,6 +42,8 @@ def remove(
     - Hosting is off, or the guest's node does not start within 90 seconds or finish within ten
       minutes: nothing can be signed for the guest. The community's nodes and their guests still
       drop the listings. Other nodes show them until they expire, and open trades expire too.
+    - The operator's node reaches neither its partners nor any peer on the internet: the guest's
+      private purchases are left to expire, and their sellers get a message.
 
     Raises:
         RefusedError: there is no such guest, or `erase` is refused. Nothing has changed.

@@ -40,6 +40,11 @@ class Tombstones:
             fates[device] = max(fate, fates.get(device, fate))
         return fates
 
+    def closed_devices(self) -> set[bytes]:
+        """Return the devices of accounts that have ended. Unlike `read`, this needs no `stat`."""
+        names = filter(None, (_FILE_NAME.fullmatch(path.name) for path in self._folder.glob("*")))
+        return {bytes.fromhex(name[1]) for name in names if name[2] != "moved"}
+
     def add(self, fates: Mapping[bytes, Fate]) -> None:
         """Record devices durably. Of two fates for one device, the higher applies."""
         known = self.read()

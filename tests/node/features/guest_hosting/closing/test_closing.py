@@ -10,6 +10,7 @@ from tests.node.features.community_node.town import simulated_test
 from tests.node.features.guest_hosting.test_guest_hosting_failover import upload
 from tests.node.strangers import publish, received_texts
 
+from passby.node.features._email.state import Account, account_file
 from passby.node.features.community_node._rpc import call
 from passby.node.features.guest_hosting._closing import directories, orders, removal, withdrawal
 from passby.node.features.guest_hosting._closing.tombstones import Tombstones
@@ -162,7 +163,9 @@ async def test_a_deletion_erases_the_guest_on_both_nodes_although_one_was_offlin
 
 def sign_in_and_add_email(guest):
     """Return what the guest's directory then contains."""
-    return []
+    guest.service.passes.give()
+    account_file(guest.home).write(Account("ina@example.org"))
+    return [guest.service.passes.all()[0].digest.encode(), b"ina@example.org"]
 
 
 @simulated_test
@@ -296,6 +299,7 @@ async def test_removing_a_moved_guest_frees_the_place_and_her_deletion_covers_bo
         assert (list(host.home.path.rglob("Ina*")), backup_owners(host)) == ([], set())
 
 
+@pytest.mark.long
 @simulated_test
 async def test_the_listings_of_a_guest_whose_node_does_not_start_still_leave_the_community(town):
     elm = await town.host("Elm")
@@ -313,6 +317,7 @@ async def test_the_listings_of_a_guest_whose_node_does_not_start_still_leave_the
     assert any("couldn’t be cancelled" in notice.text for notice in elm.service.notices.latest())
 
 
+@pytest.mark.long
 @simulated_test
 async def test_a_guest_who_was_archived_on_a_stopped_host_is_closed_at_its_next_start(town):
     elm = await town.host("Elm")
