@@ -201,7 +201,10 @@ class Withdrawal:
                 await chains.append(lambda _at_ms: drafts)
 
     def _has_unsent_mail(self) -> bool:
-        return any(stored.state == "waiting" for stored in self._node.messenger.every())
+        return any(
+            stored.state == "waiting" and stored.message.about in self._is_ended
+            for stored in self._node.messenger.every()
+        )
 
     def _heads(self) -> dict[bytes, int]:
         chains = self._node.chains

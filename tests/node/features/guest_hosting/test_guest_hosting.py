@@ -32,6 +32,8 @@ def _leave(ada: Operator) -> Iterator[None]:
     """Remove each test's guests, so that later restarts have fewer nodes to start."""
     yield
     for name in ada.guests.names():
+        ada.guests.leave(name)  # skips the withdrawal, which takes seconds
+        ada.guests.wake()
         ada.command("remove", name)
 
 

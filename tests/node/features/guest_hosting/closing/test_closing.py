@@ -178,7 +178,7 @@ async def test_an_offline_party_sees_why_a_sale_and_a_purchase_were_cancelled_de
     await ben.crash()
 
     # Both crash between the first cancellation and its reason.
-    with patch.object(withdrawal.Withdrawal, "_explain", lambda *_: trio.sleep_forever()):
+    with patch.object(withdrawal.Withdrawal, "_explain", lambda *_: trio.Event().wait()):
         order(elm, ina, erase=True, by_guest=True)
         await trio.sleep(10)
         assert {(await outcome(ina, trade))[0] for trade in trades} == {"ready", "cancelled"}

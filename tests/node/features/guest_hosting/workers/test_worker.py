@@ -23,6 +23,7 @@ def host(tmp_path):
     operator = Operator(tmp_path / "ada")
     hosting = operator.home.config_path.read_text()
     operator.home.write_config(with_value(hosting, "guests", "off"))
+    operator.guests.path.mkdir()  # so that the node watches for removals
     operator.start()
     try:
         operator.wait_until_up()
