@@ -4,7 +4,7 @@
 import { localUrl } from "./host_requests.js";
 import { rootOf, seal } from "./keys.js";
 import {
-  areOnPaper, areWordsFromPasskey, areWordsKept, forgetWords, isFirstVisit, keepCopy, keptWords, listWords, save,
+  areOnPaper, areWordsBorrowed, areWordsKept, forgetWords, isFirstVisit, keepCopy, keptWords, listWords, save,
   savedCopy, sealLink,
 } from "./kept.js";
 
@@ -22,7 +22,7 @@ keepSoon();
 navigator.serviceWorker?.register("/worker.js");
 
 // Show the backup link (see style.css) even if the storage is unreadable and has no phrase to add.
-const [isUnwritten, isFromPasskey] = await Promise.all([areWordsKept(device), areWordsFromPasskey(device)]).finally(() => {
+const [isUnwritten, isBorrowed] = await Promise.all([areWordsKept(device), areWordsBorrowed(device)]).finally(() => {
   delete document.body.dataset.keysLoading;
 });
 function remind() {
@@ -32,9 +32,9 @@ function remind() {
 document.addEventListener("htmx:after:swap", remind);
 remind();
 
-// The phrase signs in, so a passkey must not leave it behind on a borrowed computer.
+// The phrase signs in, so a sign-in must not leave it behind on someone else's computer.
 const signOut = document.querySelector("form[action='/sign-out']");
-if (signOut && isFromPasskey) {
+if (signOut && isBorrowed) {
   signOut.addEventListener("submit", (event) => {
     event.preventDefault();
     forgetWords(device).finally(() => signOut.submit());

@@ -61,11 +61,11 @@ async function vault(mode) {
   return (await done(opening)).transaction("words", mode).objectStore("words");
 }
 
-export async function keepWords(device, words, { isFromPasskey = false } = {}) {
+export async function keepWords(device, words, { isBorrowed = false } = {}) {
   const key = await crypto.subtle.generateKey({ name: "AES-GCM", length: 256 }, false, ["encrypt", "decrypt"]);
   const way = { name: "AES-GCM", iv: crypto.getRandomValues(new Uint8Array(12)) };
   const sealed = await crypto.subtle.encrypt(way, key, new TextEncoder().encode(words.join(" ")));
-  await done((await vault("readwrite")).put({ key, way, sealed, isFromPasskey }, device));
+  await done((await vault("readwrite")).put({ key, way, sealed, isBorrowed }, device));
   navigator.storage?.persist?.();  // This may be the only copy, so ask the browser not to evict it.
 }
 
@@ -86,8 +86,13 @@ export async function areWordsKept(device) {
   return await sealedWords(device) !== undefined;
 }
 
-export async function areWordsFromPasskey(device) {
-  return Boolean((await sealedWords(device))?.isFromPasskey);
+// Store the phrase until the guest signs out, unless this browser has it already.
+export async function borrowWords(device, words) {
+  if (!await areWordsKept(device)) await keepWords(device, words, { isBorrowed: true });
+}
+
+export async function areWordsBorrowed(device) {
+  return Boolean((await sealedWords(device))?.isBorrowed);
 }
 
 // The first visit ends when its tab is closed, or after an hour: phones keep tabs open for weeks.

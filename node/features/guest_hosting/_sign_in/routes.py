@@ -122,10 +122,8 @@ class SignInRoutes:
         for account, passkey in candidates:
             if ceremonies.is_valid_assertion(body.credential, passkey, body.challenge, origin):
                 result = await self._admit(account)
-                # Once the phrase is written down, browsers keep no copy of it.
-                path = self._guests.home(account.name).phrase_confirmed_path
-                is_saved = PrivateFile(path, bool, empty=False).read()
-                return result | {"wrapped_phrase": "" if is_saved else passkey.wrapped_phrase}
+                wrapped = "" if self._is_phrase_saved(account) else passkey.wrapped_phrase
+                return result | {"wrapped_phrase": wrapped}
         raise RefusedError(
             _("This passkey doesn't open an account here."), _("Try another way to sign in.")
         )
@@ -140,8 +138,14 @@ class SignInRoutes:
                 accounts.with_root, self._guests, root, limiter=self._lookups
             )
             if account is not None:
-                return await self._admit(account)
+                result = await self._admit(account)
+                return result | {"is_phrase_saved": self._is_phrase_saved(account)}
         raise RefusedError(_("This recovery phrase doesn't open an account on this server."))
+
+    def _is_phrase_saved(self, account: Account) -> bool:
+        """Return whether the phrase is written down, after which browsers keep no copy of it."""
+        path = self._guests.home(account.name).phrase_confirmed_path
+        return PrivateFile(path, bool, empty=False).read()
 
     async def _send_code(self, request: Request) -> _Result:
         self._count_attempt(request)

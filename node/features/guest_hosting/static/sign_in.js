@@ -1,6 +1,6 @@
 // The sign-in page. Each way to sign in obtains a single-use link, which sets the session cookie.
 import { localUrl, pause, postForm, postJson, Refusal } from "./host_requests.js";
-import { keepWords, keptWords } from "./kept.js";
+import { borrowWords, keptWords } from "./kept.js";
 import { rootOf } from "./keys.js";
 import { hasPasskeys, usePasskey } from "./passkeys.js";
 import { provePhrase } from "./phrase_sign_in.js";
@@ -51,7 +51,7 @@ async function syncPhrase(passkey, { device, wrapped_phrase: stored }) {
   const words = await keptWords(device);
   if (stored && !words) {
     const unwrapped = await passkey.unwrap(stored);
-    if (unwrapped) await keepWords(device, unwrapped, { isFromPasskey: true });
+    if (unwrapped) await borrowWords(device, unwrapped);
   } else if (!stored) {
     const wrapped = await passkey.wrap(words);
     if (wrapped) await postForm("/account/sign-in/phrase", { id: passkey.credential.id, wrapped_phrase: wrapped });
@@ -72,7 +72,10 @@ onSubmit("by-passkey", async (form) => {
 onSubmit("by-phrase", async (form) => {
   const root = await rootOf(find("phrase").value);
   if (!root) throw new Refusal(form.dataset.invalid);
-  await openSession(await provePhrase(root));
+  const result = await provePhrase(root);
+  await openSession(result);
+  // The guest may only have pasted it, for example from the page at the host's former address.
+  if (!result.is_phrase_saved) await borrowWords(result.device, find("phrase").value.toLowerCase().match(/[a-z]+/g)).catch(() => {});
   await leave();
 });
 
