@@ -31,6 +31,13 @@ _UNSET: Final = ("LANG", "LC_", "PASSBY_", "XDG_")
 """Prefixes of the environment variables that the node does not inherit."""
 
 
+def _was_added_later(exported: dict[str, Any]) -> bool:
+    """Return whether an exported record is of a kind, or a setting, that format 3 did not have."""
+    if exported["kind"] == "settings":
+        return exported["record"]["name"].startswith(("smtp_", "time_zone"))
+    return exported["kind"] == "collections"
+
+
 def _net_of_refunds(fields):
     """Subtract each refund from its payment, as the recorded release did instead of listing it."""
     if isinstance(deals := fields.get("deals"), list):
@@ -107,7 +114,7 @@ class SampleNode:
             text = text.replace(value, placeholder)
         if path == "/v1/everything":
             records = (json.loads(line, object_hook=_net_of_refunds) for line in text.splitlines())
-            return [record for record in records if record["kind"] != "collections"]  # added later
+            return [record for record in records if not _was_added_later(record)]
         response = json.loads(text, object_hook=_net_of_refunds)
         if path.startswith("/v1/book"):  # the order of equally near listings is unspecified
             response["lots"].sort(key=lambda listing: listing["id"])
