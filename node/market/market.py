@@ -127,6 +127,8 @@ class Market:
         self.trust: Callable[[], Trust] = lambda: NO_TRUST
         self.is_shunned: Callable[[bytes], bool] = lambda _author: False
         """Returns whether an author is blocked. Call `refresh_blocked` when the result changes."""
+        self._is_closed: Callable[[bytes], bool] = lambda _author: False
+        """Like `is_shunned` for a closed account, whose trades still cause notifications."""
         self.left_out: frozenset[bytes] = frozenset()
         """The original IDs (from before any edits) of listings that are not added to the books."""
         self.own_devices: Callable[[], frozenset[bytes]] = lambda: frozenset({chains.author})
@@ -510,7 +512,9 @@ class Market:
         self.changed.tell()
 
     def _is_hidden(self, author: bytes) -> bool:
-        return self.is_shunned(author) or self._chains.is_outdated(author)
+        return (
+            self.is_shunned(author) or self._is_closed(author) or self._chains.is_outdated(author)
+        )
 
     def _restore_offers(self, author: bytes) -> None:
         """Restore an author's offers after the fork in their chain has been resolved."""

@@ -284,6 +284,8 @@ class _SavedNotices(msgspec.Struct, frozen=True):
     """When a version that notifies of every step in a trade first used this store."""
     read: tuple[str, ...] = ()
     """Ids of the notifications whose conversation or trade the user has looked at since."""
+    account: tuple[str, ...] = ()
+    """Ids of the kind "account", which is stored as "reminder" so that older hosts can read it."""
 
 
 class NoticeStore:
@@ -299,6 +301,8 @@ class NoticeStore:
         self._since_ms = saved.since_ms or clock() - FIRST_LOOK_BACK_MS
         self.seen_ms = saved.seen_ms
         self._notices = {notice.id: notice for notice in saved.notices}
+        for key in self._notices.keys() & saved.account:
+            self._notices[key] = msgspec.structs.replace(self._notices[key], kind="account")
         self._known_ids = dict.fromkeys(saved.known)
         self._read_ids = set(saved.read)
         self._last_used_ms = max([saved.seen_ms, *(notice.at_ms for notice in saved.notices)])
@@ -411,13 +415,16 @@ class NoticeStore:
         return [notice for notice in self.latest() if notice.at_ms > self.seen_ms]
 
     def _unread(self) -> list[Notice]:
-        """Return the unseen notifications that are current and that the user has not looked up."""
-        return [
-            notice
-            for notice in self.unseen()
-            if not (notice.opened or notice.id in self._read_ids)
-            and not 0 < notice.until_ms < self._clock()
-        ]
+        """Return the unseen notifications that are current and that the user has not looked up.
+
+        Those about the account always count, because their reader may have been an intruder.
+        """
+
+        def is_unread(notice: Notice) -> bool:
+            is_read = notice.at_ms <= self.seen_ms or notice.opened or notice.id in self._read_ids
+            return not is_read and not 0 < notice.until_ms < self._clock()
+
+        return [notice for notice in self.latest() if notice.kind == "account" or is_unread(notice)]
 
     async def wait(self, kind: Kind | None = None) -> None:
         """Wait until there is an undelivered notification, of `kind` if that is given."""
@@ -502,13 +509,19 @@ class NoticeStore:
                 return
             self._is_saved = True
             self._read_ids &= self._notices.keys()
+            account = {
+                key: msgspec.structs.replace(notice, kind="reminder")
+                for key, notice in self._notices.items()
+                if notice.kind == "account"
+            }
             state = _SavedNotices(
                 self._since_ms,
                 self.seen_ms,
-                tuple(self._notices.values()),
+                tuple((self._notices | account).values()),
                 tuple(self._known_ids),
                 self._steps_since_ms,
                 tuple(sorted(self._read_ids)),
+                tuple(account),
             )
             try:
                 await in_thread(self._file.write, state)

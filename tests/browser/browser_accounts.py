@@ -289,3 +289,54 @@ def test_the_recovery_page_and_a_pasted_link_sign_in_without_moving_the_account(
     phone.tap("Open link")
     phone.expect_signed_in("Omar")
     assert host.guests.names() == names
+
+
+@pytest.mark.long
+def test_a_request_keeps_its_pickup_time_while_the_guest_adds_an_email_address(host, phone):
+    page, listing = phone.page, offer(host, "Garden hose")
+    phone.open(f"/thing/{listing}")
+    page.locator(f"a[href='/come?thing={listing}']").click()
+    page.get_by_label("Your name").fill("Pia")
+    phone.tap("Create account")
+    page.get_by_label("Pickup time").fill("18:00")
+    phone.tap("Send request")
+    page.get_by_role("link", name="Add an email address").click()
+    page.get_by_label("Email address").fill("pia@example.org")
+    phone.tap("Send code")
+    page.get_by_label("Confirmation code").fill(code_in(host.mail.next_message()))
+    phone.tap("Confirm address")
+    expect(page.get_by_text("This hasn't been sent yet.")).to_be_visible()
+    expect(page.get_by_label("Pickup time")).to_have_value("18:00")
+
+
+@pytest.mark.long
+def test_a_browser_that_is_signed_out_from_elsewhere_drops_a_passkeys_phrase(host, phone):
+    phone.add_authenticator()
+    phone.sign_up("Quin")
+    phone.clear_site_data()
+    phone.open("/sign-in")
+    by_passkey(phone)
+    phone.expect_signed_in("Quin")
+    quin = NodeTransport(host.guests.home("Quin"))
+    device, sessions = quin.get("/v1/id")["author"], quin.get("/v1/passes")["passes"]
+    phone.open("/sign-in?again=1&next=/account/delete")
+    by_passkey(phone)
+    expect(phone.page.get_by_role("button", name="Delete my account")).to_be_visible()
+    renewed = quin.get("/v1/passes")["passes"]
+    assert [each["id"] for each in renewed] == [each["id"] for each in sessions]
+    assert renewed[-1]["given_ms"] > sessions[-1]["given_ms"]
+    assert stored_phrase(phone.page)
+    quin.post(f"/v1/passes/{renewed[-1]['id']}/take-back")
+    phone.open("/")
+    wait_for("the deletion", lambda: stored_phrase(phone.page, device) is None)
+
+
+@pytest.mark.long
+def test_every_signed_out_page_offers_to_sign_in(host, phone):
+    listing = offer(host, "Rake")
+    host.post(f"/v1/lots/{listing}/board")
+    shared = host.post(f"/v1/lots/{listing}/share")["link"].removeprefix(host.origin)
+    gone = (f"/board/{'0' * 64}", f"{shared[:-12]}{'0' * 12}", f"/see/{'0' * 8}/{'0' * 12}")
+    for path in ("/board", f"/board/{listing}", shared, "/come", "/begin/x", "/enter/x", *gone):
+        phone.open(path)
+        expect(phone.page.locator("a[href^='/sign-in'], #by-passkey")).to_be_visible()

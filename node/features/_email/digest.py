@@ -116,6 +116,5 @@ def _recent_attempts_ms(queue: Queue, now_ms: int) -> list[int]:
 
 
 def _can_retry(failure: Failure) -> bool:
-    """Return False if the email may have arrived, or if its mailbox does not exist (RFC 3463)."""
-    is_unknown_mailbox = failure.step == "recipient" and " 5.1." in failure.reason
-    return failure.step != "receipt" and not is_unknown_mailbox
+    """Return False if the email may have arrived, or if its mailbox does not exist."""
+    return failure.step != "receipt" and not failure.is_unknown_mailbox

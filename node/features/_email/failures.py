@@ -30,6 +30,11 @@ class Failure(msgspec.Struct, frozen=True):
     at_ms: int
     is_resolved: bool = False
 
+    @property
+    def is_unknown_mailbox(self) -> bool:
+        """Whether the recipient does not exist (RFC 3463). 5.1.7 and 5.1.8 concern the sender."""
+        return self.step == "recipient" and any(f" 5.1.{n}" in self.reason for n in "012346")
+
 
 class SendError(LocalError):
     """An email was not sent. The message is for the operator, and is safe to log.

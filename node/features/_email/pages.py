@@ -2,25 +2,23 @@
 
 from __future__ import annotations
 
-import re
 from typing import Final
 from urllib.parse import quote
 
 from starlette.responses import Response
 
 from passby.node.features._email.service import EmailFeature
+from passby.node.web._redirects.targets import LOCAL_PATH
 from passby.node.web.request_context import Path, RequestContext, Slots
 
 _PAGE: Final = "/account/email"
-_LOCAL_PATH: Final = re.compile(r"/(?!/)[^\\\x00-\x1f]{0,2000}")
-"""Browsers treat a backslash as a slash, and ignore tabs and line breaks."""
 
 
 def _next_path(context: RequestContext) -> str:
     """Return the page to open once an address is confirmed, or "" if none is valid."""
     path = context.form.get("next") or context.query.get("next", "")
     # `redirect` would escape a plus sign, which means a space in a query.
-    return path.replace("+", "%20") if _LOCAL_PATH.fullmatch(path) else ""
+    return path.replace("+", "%20") if LOCAL_PATH.fullmatch(path) else ""
 
 
 async def _show(context: RequestContext) -> Response:

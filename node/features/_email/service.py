@@ -111,7 +111,7 @@ class EmailFeature(NodeFeature):
         if (failure := failures.last(self._operator)) is None:
             return True, _("no failed emails"), ""
         (problem, hint), time = failures.describe(failure), moment(failure.at_ms, local_zone())
-        if failure.is_resolved:
+        if failure.is_resolved or failure.is_unknown_mailbox:  # a guest's typo needs no repair
             detail = _("working; last failure on {time}: {problem}", time=time, problem=problem)
             return True, detail, ""
         retry = _("Then run `passby config test-email ADDRESS`.")

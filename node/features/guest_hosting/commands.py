@@ -546,6 +546,10 @@ def _confirm_removal(session: Session, name: str, *, erase: bool, is_hosting: bo
         raise UsageError(consequences.of_erasure(), "To confirm, add --yes")
     if name in guests.names():
         session.note(consequences.of_removal(guests, name, is_hosting=is_hosting))
+    else:
+        session.note(
+            _("{name} isn't a current guest. This erases an earlier guest's archive.", name=name)
+        )
     if erase:
         session.note(consequences.of_erasure())
     if session.can_ask and not has_yes():

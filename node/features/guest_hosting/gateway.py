@@ -617,7 +617,12 @@ class GuestGateway:
         return self._page("guest_passed_on", 200, link=result["link"] + query)
 
     def _offer_gone_page(self) -> Response:
-        return self._page("scanned_nothing", 404, message=_("This listing is no longer available."))
+        return self._page(
+            "scanned_nothing",
+            404,
+            message=_("This listing is no longer available."),
+            can_sign_in=True,
+        )
 
     def _signed_out_page(self) -> Response:
         """Return the 401 page for a browser that has no valid session token.
@@ -644,7 +649,7 @@ class GuestGateway:
         status = 429 if isinstance(error, _sign_in_routes.RateLimitError) else 403
         if scope["path"].startswith("/begin/") and scope["path"].count("/") > 2:
             return refusal_answer(error, status)  # a call from the sign-up page's script
-        can_sign_in = not _cookies.current(Headers(scope=scope))
+        can_sign_in = self._sessions.holder(_cookies.current(Headers(scope=scope))) is None
         return self._page(
             "error", status, message=error.message, hint=error.hint, can_sign_in=can_sign_in
         )

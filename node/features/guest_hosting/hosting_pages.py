@@ -50,6 +50,7 @@ async def _show(context: RequestContext) -> Response:
         until=certificate and day(certificate["until_ms"]),
         retry=retry_ms and formatting.moment(retry_ms, context.now_ms, context.zone),
         removal_text=partial(_consequences.of_removal, Guests(context.node.home)),
+        device_of=partial(_device_of, context),
         erasure_text=_consequences.of_erasure(),
         done=context.query.get("done", ""),
     )
@@ -98,8 +99,17 @@ async def _sign_in_link(context: RequestContext) -> Response:
     return response
 
 
+def _device_of(context: RequestContext, name: str) -> str:
+    guests = Guests(context.node.home)
+    certificate = _files.certificate_of(guests, name) if name in guests.names() else None
+    return certificate.device.hex() if certificate else ""
+
+
 async def _remove(context: RequestContext) -> Response:
     name, erase = context.form.get("name", ""), "erase" in context.form
+    # Guests can delete their accounts, so the name may have passed to someone else.
+    if context.form.get("device") not in (None, _device_of(context, name)):
+        raise RefusedError(_("This guest has already been removed."))
     result = await context.do(_hosting(context).remove, name=name, erase=erase)
     return context.redirect(f"{_PAGE}?done={'erased' if result['erased'] else 'archived'}")
 

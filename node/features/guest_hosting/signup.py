@@ -293,12 +293,13 @@ class SignupPage:
         the device named in the query.
         """
         certificate = self._proof(request, guest)
-        # Anyone can get any number of recovery links. Open links need not even a known root key,
-        # so they share one turn.
-        owner = certificate.root if isinstance(guest, _recovery.Recovering) else guest.name
-        if isinstance(guest, _open_links.Visitor):
-            owner = OPEN_DOOR
-        if owner in self._restoring or len(self._restoring) >= _RESTORES_MAX:
+        # Anyone can get any number of recovery links and open links. The latter need not even a
+        # known root key, so they leave half of the turns to the others.
+        is_visitor = isinstance(guest, _open_links.Visitor)
+        is_stored = not (is_visitor or isinstance(guest, _recovery.Recovering))
+        owner = guest.name if is_stored else certificate.root
+        turns = _RESTORES_MAX // 2 if is_visitor else _RESTORES_MAX
+        if owner in self._restoring or len(self._restoring) >= turns:
             raise RefusedError(_("Too many requests. Try again in a minute."))
         self._restoring.add(owner)
         try:
@@ -364,6 +365,10 @@ class SignupPage:
                 return await self._resume(begun)
             guest = self._with_place(guest, config.name, now_ms)
             if isinstance(guest, _open_links.Visitor) and backup is None:
+                # A restart makes a used link valid again, for a browser that missed the response.
+                root = certificate.root
+                if await trio.to_thread.run_sync(_accounts.with_root, self._guests, root):
+                    raise RefusedError(_("Your account is already on this server."))
                 self._pace.admit(room_at(self._guests.path), time.monotonic())
             await trio.to_thread.run_sync(
                 self._guests.move_in, guest, certificate, config, now_ms, fill
@@ -586,6 +591,8 @@ class SignupRateLimiter:
         path_match = _SIGNUP_PATH.match(scope["path"])
         invitation = path_match and self._guests.invited_by(path_match[1], machine_clock())
         client = _clients.address_of(scope, is_behind_proxy=self._is_behind_proxy)
+        if path_match and scope["path"].endswith("/device"):
+            called = "/device"  # browsers that wait their turn must not close the page to others
         bucket_key = f"invited {invitation.name}" if invitation else f"{client} {called}"
         return self._buckets.take(bucket_key, time.monotonic())
 

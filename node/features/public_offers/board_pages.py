@@ -55,14 +55,14 @@ class BoardPages:
             return self._render("error", 404, message=_("Page not found."), hint="")
         if not self._rate.take(time.monotonic()):
             message = _("Too many requests. Try again in a minute.")
-            return self._render("error", 429, message=message, hint="")
+            return self._render("error", 429, message=message, hint="", can_sign_in=True)
         offer_id = request.path_params.get("offer")
         if offer_id is None:
             return await self._overview(request.query_params.get("page", ""))
         offer = self._board.shown(offer_id) if _OFFER_ID.fullmatch(offer_id) else None
         if offer is None:
             message = _("This listing is no longer available.")
-            return self._render("error", 404, message=message, hint="")
+            return self._render("error", 404, message=message, hint="", can_sign_in=True)
         if photo := request.path_params.get("photo"):
             return await self._photo(offer, "small" if photo == "small.jpg" else "")
         card = _card(offer, "large.jpg")

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any, Final
 from urllib.parse import urlsplit
 
@@ -29,7 +30,7 @@ from passby.node.web import qr_code
 from passby.node.web._time_zones import labels as _zone_labels
 from passby.node.web.http_base import FOLDER, SHARED_AT_ONCE, SHARED_PER_MINUTE, SHOWN_OWN
 from passby.node.web.lot_view import drawing_of, thing_view
-from passby.node.web.request_context import Path, RequestContext, Slots
+from passby.node.web.request_context import Path, RequestContext, Slots, host_origin_in
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 
@@ -72,24 +73,28 @@ class SharedPages:
             **self._board.paths(),
             "/see/{node}/{offer}.jpg": lambda request: self._handle(request, self._picture),
             "/see/{node}/{offer}/ask": ask,
-            "/see/{node}/{offer}": lambda request: self._handle(request, self._page),
+            "/see/{node}/{offer}": lambda request: self._handle(
+                request, partial(self._page, request)
+            ),
         }
 
     async def _handle(
         self, request: Request, handler: Callable[[LotJson, PublicOffer], Awaitable[Response]]
     ) -> Response:
         if not self._rate.take(time.monotonic()):
-            return self._error_page(429, _("Too many requests. Try again in a minute."))
+            return self._error_page(request, 429, _("Too many requests. Try again in a minute."))
         shared = self._node.feature(PublicOffersFeature).shown(request.path_params["offer"])
         if shared["offer"] is None:
-            return self._error_page(404, _("This listing is no longer available."))
+            return self._error_page(request, 404, _("This listing is no longer available."))
         return await handler(shared["offer"], shared)
 
-    def _error_page(self, status: int, message: str) -> Response:
-        html = self._templates.get_template("scanned_nothing.html").render(message=message)
+    def _error_page(self, request: Request, status: int, message: str) -> Response:
+        html = self._templates.get_template("scanned_nothing.html").render(
+            message=message, can_sign_in=bool(host_origin_in(request.headers))
+        )
         return HTMLResponse(html, status, {"Cache-Control": "no-store"})
 
-    async def _page(self, lot: LotJson, found: PublicOffer) -> Response:
+    async def _page(self, request: Request, lot: LotJson, found: PublicOffer) -> Response:
         now_ms, zone = time.time_ns() // 1_000_000, local_zone()
         html = self._templates.get_template("shared.html").render(
             thing=thing_view(lot, now_ms, zone),
@@ -97,6 +102,7 @@ class SharedPages:
             owner=lot["author_name"] or _("a neighbour"),
             until=_zone_labels.public_deadline(lot["until_ms"], now_ms, zone),
             link=found["link"],
+            can_sign_in=bool(host_origin_in(request.headers)),
             path=urlsplit(found["link"]).path,
         )
         return HTMLResponse(html, 200, _CACHED_HEADERS)

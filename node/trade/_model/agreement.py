@@ -254,6 +254,11 @@ class Agreement:
         return paid_minor if issue.is_return_agreed or paid_minor > self.cost_minor else 0
 
     @property
+    def has_payment(self) -> bool:
+        """Whether the buyer has claimed, or the seller has confirmed, more than was refunded."""
+        return bool(self.retained[1]) or self._claimed_minor > self.refunded[self.leg.lister or b""]
+
+    @property
     def _claimed_minor(self) -> int:
         claims = (
             event.body.minor

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from datetime import tzinfo
 from typing import Final
@@ -15,6 +14,7 @@ from passby.node.home._time_zones.names import is_known
 from passby.node.notifications.notice_store import Notice, notice_id
 from passby.node.parsing.times import _system_zone
 from passby.node.web import formatting
+from passby.node.web._redirects.targets import LOCAL_PATH
 from passby.node.web._time_zones import labels, saved_times
 from passby.node.web.pickup_details import full_time
 from passby.node.web.request_context import Path, RequestContext
@@ -22,7 +22,6 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 _REVIEW_PATH: Final = "/node/time-zone/changed"
-_LOCAL_PATH: Final = re.compile(r"/(?![/\\])[!-~]*")
 _DAY_MS: Final = 86_400_000
 
 
@@ -91,7 +90,7 @@ async def _review(visit: RequestContext) -> Response:
         trades=instants(saved_times.of_trades(visit)),
         schedules=[saved for saved in own if isinstance(saved.when, str)],
         dates=instants(own),
-        next_path=next_path if _LOCAL_PATH.fullmatch(next_path) else "/node",
+        next_path=next_path if LOCAL_PATH.fullmatch(next_path) else "/node",
     )
 
 

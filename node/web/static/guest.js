@@ -21,6 +21,25 @@ for (const kind of ["offers", "trades"]) document.body.addEventListener(kind, ke
 keepSoon();
 navigator.serviceWorker?.register("/worker.js");
 
+// Restore a listing or request that the guest left in order to set up a way to sign in.
+const UNSENT = "passby-unsent-form";
+function restoreUnsent({ action, values, notice }) {
+  sessionStorage.removeItem(UNSENT);
+  const form = document.querySelector(`form[method=post][action="${CSS.escape(action)}"]`);
+  if (!form) return;
+  const entered = new URLSearchParams(values);
+  for (const field of values.length ? form.querySelectorAll(":is(input, select, textarea)[name]:not([type=hidden], [type=file])") : []) {
+    if (field.matches("[type=radio], [type=checkbox]")) field.checked = entered.getAll(field.name).includes(field.value);
+    else field.value = entered.get(field.name) ?? field.value;
+    field.dispatchEvent(new Event("input", { bubbles: true }));
+  }
+  form.closest("details")?.setAttribute("open", "");
+  // Outside the live regions, whose updates would remove it.
+  document.querySelector("main").prepend(Object.assign(document.createElement("p"), { className: "bar away", role: "status", textContent: notice }));
+}
+const unsent = JSON.parse(sessionStorage.getItem(UNSENT));
+if (unsent?.page === location.pathname) restoreUnsent(unsent);
+
 // Show the backup link (see style.css) even if the storage is unreadable and has no phrase to add.
 const [isUnwritten, isBorrowed] = await Promise.all([areWordsKept(device), areWordsBorrowed(device)]).finally(() => {
   delete document.body.dataset.keysLoading;

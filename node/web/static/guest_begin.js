@@ -8,8 +8,9 @@ import { createPasskey, hasPasskeys } from "./passkeys.js";
 import { provePhrase } from "./phrase_sign_in.js";
 
 const find = (id) => document.getElementById(id);
-const { link: here, listing, offline } = find("begin").dataset;
+const { link: here, listing, offline, noStorage } = find("begin").dataset;
 const BUSY_RETRY_MS = 5000;
+const BUSY_BACKOFF_MAX = 6;  // Thirty waiting phones then fit into one network's rate limit.
 const DROPS_MAX = 2;  // Dropped connections that are retried before the user sees an error.
 const LOOKS = 30;
 const LOOK_EVERY_MS = 1000;
@@ -47,20 +48,30 @@ async function during(form, name, work) {
 // A repeated attempt uses the same phrase and passkey, because the earlier one may have succeeded.
 const words = await makeWords();
 let passkey = null;
-let attemptedDevice = null;
+const attemptedDevices = new Set();
+// After a reload in the queue, the same user handle makes the new passkey replace the unused one.
+const QUEUED = "passby-queued-handle";
+const handle = sessionStorage.getItem(QUEUED) ?? crypto.randomUUID();
 
+// Return the device key of the new account.
 async function createAccount(root, fields) {
   const device = await deviceKey();
-  await keepWords(device, words);  // before anything depends on the phrase
-  if (attemptedDevice && attemptedDevice !== device) await forgetWords(attemptedDevice);
-  attemptedDevice = device;
-  await postJson(`${here}/device`, { ...fields, certificate: await certificate(root, device) });
+  await keepWords(device, words).catch(() => Promise.reject(new Refusal(noStorage)));  // before anything depends on it
+  attemptedDevices.add(device);
+  sessionStorage.removeItem(QUEUED);
+  try {
+    await postJson(`${here}/device`, { ...fields, certificate: await certificate(root, device) });
+  } catch (error) {
+    if (error.status === 429) sessionStorage.setItem(QUEUED, handle);
+    throw error;
+  }
+  return device;
 }
 
 async function whenAdmitted(attempt) {
   const notice = document.querySelector("[data-waiting]");
   try {
-    for (let drops = 0; ;) {
+    for (let drops = 0, waits = 1; ;) {
       try {
         return await attempt();
       } catch (error) {
@@ -69,7 +80,7 @@ async function whenAdmitted(attempt) {
       }
       notice.hidden = false;
       notice.scrollIntoView({ block: "nearest" });
-      await pause(BUSY_RETRY_MS * (0.5 + Math.random()));
+      await pause(BUSY_RETRY_MS * Math.min(waits++, BUSY_BACKOFF_MAX) * (0.5 + Math.random()));
     }
   } finally {
     notice.hidden = true;
@@ -83,17 +94,20 @@ async function signUp(form) {
   const name = find("name").value.trim();
   // A guest who cancels is asked again before their first listing or request.
   if (form.elements.passkey.value === "later") passkey = null;
-  else passkey ??= await createPasskey({ challenge: here, name, words }).catch(() => null);
+  else passkey ??= await createPasskey({ challenge: here, name, words, handle }).catch(() => null);
   const root = await rootOf(words.join(" "));
   const fields = { name, place, passkey, time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone };
+  let device;
   try {
-    await whenAdmitted(() => createAccount(root, fields));
+    device = await whenAdmitted(() => createAccount(root, fields));
   } catch (error) {
     // The account exists if only the response was lost.
-    const existing = attemptedDevice && await provePhrase(root).catch(() => null);
+    const existing = attemptedDevices.size && await provePhrase(root).catch(() => null);
     if (!existing) throw error;
     await fetch(existing.enter);
+    ({ device } = existing);
   }
+  for (const unused of attemptedDevices) if (unused !== device) await forgetWords(unused);
   noteSignUp();
   if (!listing) return location.replace("/");
   const isUp = () => fetch("/state").then(({ ok }) => ok, () => false);

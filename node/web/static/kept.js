@@ -148,8 +148,11 @@ export function save(file) {
 const SAVED_WITHIN_MS = 60_000;
 
 // Add a download button for each cached backup, and show any phrase that is not written down yet.
-const list = document.getElementById("copies");
-if (list) {
+async function showCopies(list) {
+  // This browser was signed out from elsewhere, perhaps because it is someone else's.
+  if (document.getElementById("sign-in") && (await fetch("/missed").catch(() => null))?.status === 401) {
+    for (const device of await devicesWithWords()) if (await areWordsBorrowed(device)) await forgetWords(device);
+  }
   const copies = await keptCopies();
   list.replaceChildren(...copies.map((copy) => {
     const item = document.createElement("li");
@@ -167,3 +170,4 @@ if (list) {
     listWords(target.querySelector("ol"), target.open ? await keptWords(unwritten.device) : []);
   });
 }
+if (document.getElementById("copies")) showCopies(document.getElementById("copies"));

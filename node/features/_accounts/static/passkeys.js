@@ -49,13 +49,13 @@ async function unwrap(credential, wrapped) {
 export const hasPasskeys = "PublicKeyCredential" in window && !/^[\d.]+$|^\[/.test(location.hostname);
 
 // Create a passkey and return its registration. `words` may be null. Rejects if the user cancels.
-export async function createPasskey({ challenge, name, words, existing = [] }) {
+export async function createPasskey({ challenge, name, words, existing = [], handle = crypto.randomUUID() }) {
   const credential = await navigator.credentials.create({
     publicKey: {
       challenge: utf8(challenge),
       rp: { name: "passby" },
       // A subdomain can read the user handle, so it must not identify the account.
-      user: { id: randomBytes(32), name, displayName: name },
+      user: { id: utf8(handle), name, displayName: name },
       pubKeyCredParams: [ES256, EDDSA, RS256].map((alg) => ({ type: "public-key", alg })),
       authenticatorSelection: { residentKey: "required", requireResidentKey: true, userVerification: "required" },
       excludeCredentials: existing.map((id) => ({ type: "public-key", id: decode(id) })),

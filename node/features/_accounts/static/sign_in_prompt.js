@@ -23,6 +23,15 @@
       sessionStorage.setItem(SKIPPED, "");
       proceed();
     });
+    // `guest.js` restores this when the guest is back from the other page. Drafts restore themselves.
+    for (const link of dialog.querySelectorAll("a")) {
+      link.addEventListener("click", () => sessionStorage.setItem("passby-unsent-form", JSON.stringify({
+        page: location.pathname,
+        action: form.getAttribute("action"),
+        values: form.hasAttribute("data-draft") ? [] : [...new FormData(form)].filter(([, value]) => typeof value === "string"),
+        notice: dialog.dataset.unsent,
+      })));
+    }
     document.body.append(dialog);
     dialog.showModal();
     // Offline, the dialog still has its other choices.

@@ -42,8 +42,7 @@ class ClosedListings:
         self._erased_to = self._maps.map("closed accounts", int, 2 * CLOSED_MAX)
         """The seq up to which each chain's listings are erased, which saves a scan per start."""
         self._closed: set[bytes] = set()
-        is_blocked = node.market.is_shunned
-        node.market.is_shunned = lambda author: author in self._closed or is_blocked(author)
+        node.market._is_closed = lambda author: author in self._closed  # noqa: SLF001 - not public
         node.chains.on_heads(self._on_heads)
 
     def _on_heads(self, authors: Iterable[bytes]) -> None:

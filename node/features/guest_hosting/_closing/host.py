@@ -32,6 +32,8 @@ _STARTS_WITHIN_S: Final = 90
 """Seconds after which a guest's node that is not running counts as broken."""
 _SIGNS_WITHIN_S: Final = 600
 """Seconds after which a running one does, for example because it is not cleared to sign."""
+_DELETION_WITHIN_S: Final = 24 * 3600
+"""The wait for a guest's own deletion, which blocks nobody. Erased keys can cancel no trade."""
 _STOP_CHECK_S: Final = 0.2
 """Seconds between checks while a node is stopping. The release of its lock causes no event."""
 _RETRY_S: Final = 30
@@ -72,8 +74,10 @@ class Closings:
         """Take every step that is possible now, and return when to try again."""
         guests, deadlines_s = self._guests, [math.inf]
         for folder, order in orders.pending(guests.path / orders.ARCHIVES).items():
-            if order.is_postponed and self._is_hosting:
-                directories.bring_back(guests, folder)
+            if order.is_postponed and not (
+                self._is_hosting and directories.bring_back(guests, folder)
+            ):
+                self._report_unsigned(order)
         self._awaited.clear()
         for folder, order in orders.pending(guests.path).items():
             try:
@@ -101,7 +105,12 @@ class Closings:
             orders.place(guests, folder, order := replace(order, is_postponed=False))
         if folder.name in guests.to_run():
             if not self._is_withdrawn(folder):
-                if trio.current_time() < (until_s := self._give_up_at_s(folder)):
+                until_s = self._give_up_at_s(folder)
+                if until_s <= trio.current_time() and order.by_guest and self._is_hosting:
+                    hiding = replace(order, erase=False)  # hide the listings here meanwhile
+                    await trio.to_thread.run_sync(directories.record_closed, guests, folder, hiding)
+                    until_s = self._since_s[folder] + _DELETION_WITHIN_S
+                if trio.current_time() < until_s:
                     _start_order.mark_waiting(guests, folder.name)
                     return until_s
                 self._report_unsigned(order)
@@ -145,6 +154,7 @@ class Closings:
     async def _update_tombstones(self) -> dict[bytes, Fate]:
         """Adopt the partners' tombstones, and return those of accounts that no longer run."""
         community, reported = self._community, self.partners.reported()
+        self._report_restored()
         if not (reported or community.closed or self._tombstones.read()):
             return {}
         folders = await trio.to_thread.run_sync(self._scan)
@@ -155,7 +165,10 @@ class Closings:
         in_use = {key for folder, key in here.items() if not orders.is_closing(folder)}
         in_use = in_use.union(community.partner_guests).difference(self._node.chains.sealed)
         self._tombstones.add({key: fate for key, fate in reported.items() if key not in in_use})
-        if reopened := in_use.intersection(self._tombstones.read()):
+        # A partner's restored disk must not destroy the only record of a deletion.
+        known = self._tombstones.read()
+        erased_there = {key for key in known if known[key] is Fate.ERASED} - set(here.values())
+        if reopened := in_use.intersection(known) - erased_there:
             self._tombstones.remove(reopened)
         fates = self._tombstones.read()
         self._erase_former_directories(folders, fates)
@@ -166,6 +179,22 @@ class Closings:
             self._listings.wakeup.set()
             self.partners.announce()
         return fates
+
+    def _report_restored(self) -> None:
+        """Notify the operator of erased guests who are back. A partner's word erases nobody."""
+        devices = self.partners.erased_guests()
+        for name in self._guests.to_run() if devices else ():
+            folder = self._guests.path / name
+            device = directories.device_in(self._guests, folder)
+            if device is not None and device in devices and not orders.is_closing(folder):
+                with use_catalogue(self._service.spoken):
+                    text = _(
+                        "Another node says that {name}’s account was deleted. If you restored this"
+                        " server from a backup, erase the account again.",
+                        name=name,
+                    )
+                key, now_ms = notice_id("restored guest", device), self._node.clock()
+                self._service.notices.add(Notice(key, "hosting", text, now_ms, link="/hosting"))
 
     def _erase_former_directories(
         self, folders: Mapping[Path, bytes], fates: Mapping[bytes, Fate]

@@ -16,7 +16,7 @@ from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
 _FRESH_MS: Final = 10 * 60_000
-"""Age up to which a sign-in shows that the owner is present, and not just their unlocked phone."""
+"""Age up to which a sign-in is fresh. The threat model says what this does not prevent."""
 
 
 def _is_fresh(context: RequestContext) -> bool:

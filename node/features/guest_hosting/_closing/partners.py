@@ -58,6 +58,12 @@ class PartnerLists:
                     fates[device] = max(fate, fates.get(device, fate))
         return fates
 
+    def erased_guests(self) -> set[bytes]:
+        """Return this node's unrevoked guests whom a partner lists as erased."""
+        accounts = (account for closed in self._received.values() for account in closed.accounts)
+        erased = {device for device, fate in accounts if fate is Fate.ERASED}
+        return erased.intersection(self._community.guests()).difference(self._node.chains.sealed)
+
     async def _receive(self, peer: PeerId, closed: Closed) -> bool:
         self._received[peer] = closed
         self._on_received()

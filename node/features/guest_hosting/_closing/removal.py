@@ -47,8 +47,8 @@ def remove(
 
     Raises:
         RefusedError: there is no such guest, or `erase` is refused. Nothing has changed.
-        LocalError: a write failed, or closing is not finished after two minutes. In the latter
-            case, the error has the hint `retry_hint`.
+        LocalError: a write failed, or closing is not finished after two minutes. The error has
+            the hint `retry_hint` if the call must be repeated.
     """
     operator, folder = Home(guests.operator), _find(guests, name, in_archives=erase)
     is_current, is_running = folder.parent == guests.path, operator.daemon_pid() is not None
@@ -76,7 +76,7 @@ def remove(
                 "{name}’s account is still being closed. Your node will finish this by itself.",
                 name=name,
             )
-            raise LocalError(message, retry_hint)
+            raise LocalError(message)  # a repeated erasure could hit a namesake's archive
     else:
         _close_without_node(guests, folder, order, retry_hint)
     return None if order.erase else archive

@@ -62,8 +62,10 @@ async def open_trades(node: Participant) -> list[View]:
 
 
 def is_unsettled(view: View) -> bool:
-    """Return whether a trade is a loan, delivery or dispute, or has a deposit or refund due."""
+    """Return whether a trade is a loan, delivery or dispute, or money may have to go back."""
     agreement = view.agreement
+    if view.stage == "agreed" and agreement.has_payment:
+        return True
     has_deposit = any(deposit.state == "paid" for deposit in agreement.deposits)
     return view.status in _UNSETTLED or has_deposit or agreement.is_unfinished(view.local.me)
 

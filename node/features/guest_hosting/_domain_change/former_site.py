@@ -16,7 +16,7 @@ from passby.node.api.route_registration import language_in
 from passby.node.features._email import unsubscribe
 from passby.node.features.guest_hosting._domain_change.history import Address, AddressHistory
 from passby.node.home.config import Config
-from passby.node.home.guest_address import certificate_path
+from passby.node.home.guest_address import certificate_path, managed_domain
 from passby.node.home.tls_certificate import WebCertificate
 from passby.node.i18n.catalogue import catalogue
 from passby.node.web.http_base import STATIC, SecurityHeaders, make_environment
@@ -37,6 +37,7 @@ class FormerSites:
         self._hosts = {host for old in history.former(config) for host in (old.host, old.name)}
         if self._current:
             self._hosts -= {self._current.host, self._current.name}
+        self._certificate = certificate_path(operator, config) if managed_domain(config) else None
         self.tls: dict[str, ssl.SSLContext] = {}
         for name, order in history.former_domains(config).items():
             path = certificate_path(operator, order)
@@ -58,8 +59,10 @@ class FormerSites:
     async def _show_page(self, scope: Scope, receive: Receive, send: Send) -> None:
         path = quote(scope["path"], errors="replace") if scope["method"] == "GET" else "/"
         template = make_environment().get_template("former_address.html")
+        # Until it has a certificate, the new name may be mistyped, and so a stranger's.
+        is_ready = self._certificate is None or self._certificate.exists()
         with use_catalogue(catalogue(language_in(Headers(scope=scope)))):
-            page = template.render(address=self._current, path=path)
+            page = template.render(address=self._current, path=path, is_ready=is_ready)
         # The guest's service worker replaces a 502 to 504 with its offline page, and open pages
         # delete their drafts on a 401. A 410 also leaves that worker installed, so that it can
         # still show the phrase once the name is gone.

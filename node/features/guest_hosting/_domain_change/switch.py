@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from passby.node.api.service import Service
 
 log = logging.getLogger(__name__)
+_ADDRESSES_MAX: Final = 4
+"""The limit of the setting `public_addresses`."""
 _DAY_MS: Final = 24 * 3_600_000
 
 
@@ -57,7 +59,9 @@ def _notify(node: Service, config: Config) -> None:
 def _rename_in_community_link(node: Service, old: str, new: str) -> None:
     addresses = node.settings.public_addresses
     pattern = re.compile(rf"(/(?:dns[46]?|sni)/){re.escape(old)}(?=/)", re.IGNORECASE)
-    renamed = tuple(dict.fromkeys(pattern.sub(rf"\g<1>{new}", address) for address in addresses))
+    # The old name stays as far as there is room, because the new one may be mistyped.
+    moved = (pattern.sub(rf"\g<1>{new}", address) for address in addresses)
+    renamed = tuple(dict.fromkeys((*moved, *addresses)))[:_ADDRESSES_MAX]
     if old == new or renamed == addresses:
         return
     try:

@@ -29,7 +29,7 @@ VALID_S: Final = 15 * 60
 GUESSES_MAX: Final = 5
 """Attempts per code. With the limits below, a year of guessing has a chance of about 1 in 200."""
 PER_CLIENT_PER_HOUR: Final = 4
-"""Codes that one client gets for an address. Lower than the next limit, so it locks nobody out."""
+"""Codes that one client gets for an address, so that it cannot use up the next limit alone."""
 PER_ADDRESS_PER_HOUR: Final = 12
 _DIGITS: Final = 8
 _ACCOUNTS_MAX: Final = 5

@@ -20,6 +20,7 @@ from passby.node.features._accounts import browser_names, ceremonies
 from passby.node.features._accounts.challenges import Challenges
 from passby.node.features._email import address, smtp
 from passby.node.features.guest_hosting import _start_order
+from passby.node.features.guest_hosting._closing import orders
 from passby.node.features.guest_hosting._sign_in import accounts, phrase
 from passby.node.features.guest_hosting._sign_in.accounts import Account
 from passby.node.features.guest_hosting._sign_in.approvals import Approvals
@@ -191,6 +192,8 @@ class SignInRoutes:
 
     async def _admit(self, account: Account) -> _Result:
         """Return a sign-in link for an authenticated guest, waiting for their node to start."""
+        if orders.is_closing(self._guests.home(account.name).path):
+            raise RefusedError(_("This account has been closed."))
         with trio.move_on_after(_WAIT_S):
             while accounts.named(self._guests, account.name) == account:
                 try:

@@ -114,7 +114,10 @@ async function approved(ticket) {
 }
 
 onSubmit("by-approval", async (form) => {
-  const { ticket, code } = await postJson("/sign-in/approval");
+  const approval = history.state?.approval ?? await postJson("/sign-in/approval");
+  const { ticket, code } = approval;
+  history.replaceState({ ...history.state, approval }, "");
+  form.closest("details").open = true;
   const shown = Object.assign(find("approval-code"), { hidden: false, textContent: code });
   const button = Object.assign(form.querySelector("button"), { hidden: true });
   try {
@@ -123,6 +126,13 @@ onSubmit("by-approval", async (form) => {
     shown.hidden = true;
     button.hidden = false;
     throw error;
+  } finally {
+    history.replaceState({ ...history.state, approval: null }, "");
   }
   await leave();
 });
+if (history.state?.approval) find("by-approval").requestSubmit();
+
+// A newcomer who opened a listing returns to it after signing up.
+const [, listing] = destination().match(/\/(?:thing|board|see\/\w+)\/([0-9a-f]{12,64})/) ?? [];
+if (listing) document.querySelector("a[href='/come']")?.setAttribute("href", `/come?thing=${listing}`);

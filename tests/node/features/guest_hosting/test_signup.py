@@ -114,7 +114,9 @@ async def test_the_session_is_stored_before_the_guests_node_can_start(tmp_path, 
 
     monkeypatch.setattr(guests, "move_in", observed)
     page = SignupPage(guests, "", make_environment())
-    request = Request({"type": "http", "query_string": b"", "path_params": {"key": key}})
+    request = Request(
+        {"type": "http", "headers": [], "query_string": b"", "path_params": {"key": key}}
+    )
     certificate = Certificate.issue(ROOT, eva.device(), now_ms)
     config = Config(name="Eva", cell="881969c9b7fffff")
     await page._create_data_directory(request, eva, certificate, config, None)

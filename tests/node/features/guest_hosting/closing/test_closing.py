@@ -10,6 +10,8 @@ from tests.node.features.community_node.town import simulated_test
 from tests.node.features.guest_hosting.test_guest_hosting_failover import upload
 from tests.node.strangers import publish, received_texts
 
+from passby.node.features._accounts.feature import AccountFeature
+from passby.node.features._accounts.passkeys import Passkey
 from passby.node.features._email.state import Account, account_file
 from passby.node.features.community_node._rpc import call
 from passby.node.features.guest_hosting._closing import directories, orders, removal, withdrawal
@@ -165,7 +167,8 @@ def sign_in_and_add_email(guest):
     """Return what the guest's directory then contains."""
     guest.service.passes.give()
     account_file(guest.home).write(Account("ina@example.org"))
-    return [guest.service.passes.all()[0].digest.encode(), b"ina@example.org"]
+    guest.service.feature(AccountFeature).add(Passkey("InasPasskey", b"", "elm.example", "", 1))
+    return [guest.service.passes.all()[0].digest.encode(), b"ina@example.org", b"InasPasskey"]
 
 
 @simulated_test
@@ -385,3 +388,54 @@ async def test_nobody_else_can_erase_a_nodes_own_guests_and_members(town):
     assert await call(oak.node.network, elm.peer, request, bool)
     await trio.sleep(10)
     assert (Tombstones(guests_of(elm)).read(), backup_owners(elm)) == ({}, {ina.root.public})
+
+
+@simulated_test
+async def test_an_advance_payment_holds_up_a_deletion_until_it_is_refunded(town):
+    elm = await town.host("Elm")
+    ina, ben = await vouched_guest(town, "Ina", elm), await town.member("Ben", elm.link)
+    sale = await agreed_trade(ina, ben)
+    await step(ben, sale, "pay")
+    (view,) = await withdrawal.open_trades(ina.node)
+    assert withdrawal.is_unsettled(view)
+    await step(ina, sale, "refund", amount_minor=view.agreement.cost_minor)
+    assert not any(map(withdrawal.is_unsettled, await withdrawal.open_trades(ina.node)))
+
+
+@pytest.mark.long
+@simulated_test
+async def test_a_deletion_keeps_the_keys_for_a_node_that_is_down_but_hides_the_listings(town):
+    elm = await town.host("Elm")
+    ina, ben = await vouched_guest(town, "Ina", elm), await town.member("Ben", elm.link)
+    lot, sale = await publish(ina.node), await agreed_trade(ina, ben)
+    await ina.crash()
+    order(elm, ina, erase=True, by_guest=True)
+    await trio.sleep(700)
+    assert not is_on_offer(elm, lot)
+    await ina.start()
+    await supervise(elm, ina)
+    assert await outcome(ben, sale) == ("cancelled", [f"Reason from Ina: {DELETED}"])
+    assert not ina.home.path.exists()
+
+
+@pytest.mark.long
+@simulated_test
+async def test_a_partner_remembers_a_deletion_that_a_restored_host_has_forgotten(town):
+    elm, oak = await town.community("Elm", "Oak")
+    ina, snapshot = await vouched_guest(town, "Ina", elm), town.folder / "snapshot"
+    for machine in (ina, elm):
+        await machine.crash()
+    shutil.copytree(elm.home.path, snapshot, ignore=shutil.ignore_patterns(".pipes"))
+    for machine in (elm, ina):
+        await machine.start()
+    await trio.sleep(30)
+    await delete(elm, ina)
+    await elm.crash()
+    shutil.rmtree(elm.home.path)
+    shutil.move(snapshot, elm.home.path)
+    for machine in (elm, ina):
+        await machine.start()
+    await trio.sleep(200)
+    assert Tombstones(guests_of(oak)).read() == {ina.device: Fate.ERASED}
+    assert backup_owners(oak) == set()
+    assert any("Ina’s account was deleted" in each.text for each in elm.service.notices.latest())

@@ -1,0 +1,1 @@
+"""Redirects whose target comes from the request."""
