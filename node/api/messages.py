@@ -612,6 +612,8 @@ class ThreadsApi(ApiComponent):
         if not cleaned and not photo:
             raise UsageError("The message is empty.", 'passby message ask ladder "how wide is it?"')
         node = self._node
+        if all(map(node.market._is_closed, readers_for(node.chains, other) or [other])):  # noqa: SLF001 - not public
+            raise RefusedError("This account has been closed.")
         body = _chat_photos.body_for(node, photo, cleaned) if photo else MessageText(cleaned)
         sent = [
             node.messenger.send(recipient, MessageKind.SAY, about, body)

@@ -707,7 +707,11 @@ def things_spoken_of(node: Participant, had: Collection[bytes]) -> Iterator[Noti
         if newest != lot:
             yield from _offer_change_notices(node, original_id, newest)
         elif lot not in proposed_lots and _is_gone(node, lot):
-            text = _("{thing} is no longer available.", thing=quoted_title(node, lot))
+            text = (
+                _("{thing} is no longer available.", thing=quoted_title(node, lot))
+                if said_in(node.chains.reader.record(lot))
+                else _("A listing you asked about is no longer available.")
+            )
             yield _make_notice(node, "gone", lot, text, original_id)
 
 

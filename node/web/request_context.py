@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Awaitable, Callable, Collection, Mapping
-from datetime import tzinfo
+from datetime import datetime, tzinfo
 from hashlib import sha256
 from inspect import isawaitable
 from secrets import token_hex
@@ -223,6 +223,12 @@ class RequestContext:
         False if the sign-up predates that record. Pages then check the browser's storage instead.
         """
         return self.is_hosted and self.is_owner and self.node.admin.phrase_confirmed.read() is False
+
+    @property
+    def _defaults_to_utc(self) -> bool:
+        """Whether an own node shows UTC only because its machine does, as rented servers do."""
+        is_unset = not self.is_hosted and self._whole_node.settings.time_zone is None
+        return is_unset and self.is_owner and datetime.now(self.zone).tzname() == "UTC"
 
     @property
     def _adopts_time_zone(self) -> bool:

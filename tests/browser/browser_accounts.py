@@ -9,10 +9,11 @@ from hashlib import sha256
 import pytest
 from mnemonic import Mnemonic
 from playwright.sync_api import expect
-from tests.browser.browser_guests import PHRASE_REMINDER, stored_phrase
+from tests.browser.browser_guests import IS_KEPT, PHRASE_REMINDER, stored_phrase
 from tests.browser.browser_settings import check_page
 from tests.browser.invited import offer
 from tests.browser.passkey_phone import DOMAIN, https_host, passkey_phone
+from tests.browser.street import open_web_ui
 from tests.mail_server import code_in
 
 from passby.node.features._accounts.passkeys import stored_in
@@ -93,6 +94,8 @@ def by_approval(phone, cookies):
     code = phone.page.locator("#approval-code:visible").inner_text()
     with passkey_phone(phone.host) as old:
         old.page.context.add_cookies(cookies)
+        old.open("/")
+        expect(old.page.get_by_text("New sign-in").first).to_be_visible()
         old.open("/node")
         old.page.get_by_role("link", name="Approve a sign-in").click()
         old.page.get_by_label("Code shown on your new device").fill(code.lower())
@@ -161,6 +164,7 @@ def test_each_way_to_sign_in_opens_the_account_unchanged(host, phone):
 
     phone.open("/")
     expect(page.get_by_text(PHRASE_REMINDER)).to_have_count(0)
+    expect(page.get_by_text("New sign-in")).to_have_count(0)
     host.post(f"/v1/trades/{trade}/handover", {"code": before[-1]})
     wait_for("the receipt", lambda: dana.post(f"/v1/trades/{trade}/receive"))
     expect(page.get_by_text(PHRASE_REMINDER)).to_be_visible()
@@ -340,3 +344,29 @@ def test_every_signed_out_page_offers_to_sign_in(host, phone):
     for path in ("/board", f"/board/{listing}", shared, "/come", "/begin/x", "/enter/x", *gone):
         phone.open(path)
         expect(phone.page.locator("a[href^='/sign-in'], #by-passkey")).to_be_visible()
+
+
+@pytest.mark.long
+def test_signing_out_of_a_friends_computer_can_leave_nothing_behind(phone):
+    page = phone.page
+    phone.sign_up("Sam")
+    device, words = page.locator("body").get_attribute("data-device"), stored_phrase(page)
+    wait_for("the backup", lambda: page.evaluate(IS_KEPT))
+    phone.open("/sign-out")
+    expect(page.locator("[data-keys-loading]")).to_have_count(0)
+    page.get_by_label("This isn't my device.").check()
+    phone.tap("Sign out")
+    by_phrase(phone, ["gorila", *words[1:]])
+    expect(page.get_by_text("Check the spelling of: gorila")).to_be_visible()
+    assert (stored_phrase(page, device), page.evaluate(IS_KEPT)) == (None, 0)
+
+
+@pytest.mark.long
+def test_an_operator_in_another_zone_is_told_that_times_are_in_utc(host):
+    with open_web_ui(host.browser, host, timezone_id="America/Los_Angeles") as page:
+        notice = page.get_by_text("Times are shown in UTC")
+        expect(notice).to_be_visible()
+        page.get_by_role("link", name="Change", exact=True).click()
+        page.get_by_role("button", name="Los Angeles").click()
+        page.wait_for_url("**/changed*")
+        expect(notice).to_have_count(0)

@@ -13,7 +13,7 @@ from passby.node.feature import NodeFeature
 from passby.node.features._accounts import browser_names, passkeys
 from passby.node.features._accounts.challenges import Challenges
 from passby.node.features._accounts.passkeys import PASSKEYS_MAX, Passkey
-from passby.node.notifications.notice_store import Notice
+from passby.node.notifications.notice_store import Notice, notice_id
 from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 
@@ -44,13 +44,13 @@ class AccountFeature(NodeFeature):
         self.check_room()
         self._stored.write((*self._without(passkey.id), passkey))
         text = _("A passkey was added to your account ({browser}).", browser=passkey.browser)
-        self._notify(text, "/account/sign-in")
+        self._notify(text)
 
     def remove(self, passkey_id: str) -> None:
         """Delete a passkey, if it exists, together with its copy of the recovery phrase."""
         if (remaining := self._without(passkey_id)) != self.passkeys():
             self._stored.write(remaining)
-            self._notify(_("A passkey was removed from your account."), "/account/sign-in")
+            self._notify(_("A passkey was removed from your account."))
 
     def store_phrase(self, passkey_id: str, wrapped_phrase: str) -> None:
         """Give a passkey the encrypted phrase, unless it has one already."""
@@ -72,10 +72,11 @@ class AccountFeature(NodeFeature):
             "New sign-in to your account ({browser}). Not you? Sign it out in Settings.",
             browser=browser,
         )
-        self._notify(text, "/node#phones")
+        key, now_ms = notice_id("sign-in", session_id), self._node.participant.clock()
+        self._node.notices.add(Notice(key, "account", text, now_ms, link="/node#phones"))
         if not self._node.passes.find(session_id).name:
             self._node.passes._rename(session_id, browser)  # noqa: SLF001 - not a public API
 
-    def _notify(self, text: str, link: str) -> None:
-        now_ms = self._node.participant.clock()
+    def _notify(self, text: str) -> None:
+        now_ms, link = self._node.participant.clock(), "/account/sign-in"
         self._node.notices.add(Notice(secrets.token_hex(8), "account", text, now_ms, link=link))

@@ -114,6 +114,7 @@ def host_on(
     reach the guests' web app.
     """
     from passby.node.features.guest_hosting._domain_change.impact import address_change
+    from passby.node.parsing.times import local_zone
 
     config = session.home.config()
     choices = HostingChoices(
@@ -128,6 +129,14 @@ def host_on(
     _wait_for_https(session)
     status = _status(session) | {"address_change": change}
     session.out(status, lambda: _status_lines(session, status))
+    if config.time_zone is None and datetime.now(local_zone()).tzname() == "UTC":
+        command = session.line("config set time_zone Europe/Berlin")
+        session.note(
+            _(
+                "Your own account shows times in UTC. To change that, for example: {command}",
+                command=command,
+            )
+        )
     if config.guests == "off" and has_unit(session):
         session.note(
             _(

@@ -4,8 +4,8 @@
 import { localUrl } from "./host_requests.js";
 import { rootOf, seal } from "./keys.js";
 import {
-  areOnPaper, areWordsBorrowed, areWordsKept, forgetWords, isFirstVisit, keepCopy, keptWords, listWords, save,
-  savedCopy, sealLink,
+  areOnPaper, areWordsBorrowed, areWordsKept, forgetCopy, forgetWords, isFirstVisit, keepCopy, keptWords, listWords,
+  save, savedCopy, sealLink,
 } from "./kept.js";
 
 const { device, name } = document.body.dataset;
@@ -13,6 +13,7 @@ const SOON_MS = 300;
 
 let due = 0;
 function keepSoon() {
+  if (location.pathname === "/sign-out") return;  // That page may be about to delete the backup.
   clearTimeout(due);
   // If the host is unreachable, the next change or page load tries again.
   due = setTimeout(() => keepCopy(device, name).catch(() => {}), SOON_MS);
@@ -53,12 +54,17 @@ remind();
 
 // The phrase signs in, so a sign-in must not leave it behind on someone else's computer.
 const signOut = document.querySelector("form[action='/sign-out']");
-if (signOut && isBorrowed) {
-  signOut.addEventListener("submit", (event) => {
-    event.preventDefault();
-    forgetWords(device).finally(() => signOut.submit());
-  });
-} else if (signOut) signOut.querySelector("[data-phrase-stays]").hidden = !isUnwritten;
+if (signOut) signOut.querySelector("[data-phrase-stays]").hidden = !isUnwritten || isBorrowed;
+signOut?.addEventListener("submit", async (event) => {
+  event.preventDefault();
+  const leavesNothing = document.getElementById("not-my-device").checked;
+  try {
+    if (leavesNothing || isBorrowed) await forgetWords(device);
+    if (leavesNothing) await forgetCopy(device);
+  } finally {
+    signOut.submit();
+  }
+});
 
 // The host's backup needs the recovery phrase. Add the phrase to the file until it is written down.
 document.addEventListener("click", async (event) => {

@@ -18,6 +18,10 @@ export async function keepCopy(device, name) {
   await cache.put(`/kept/${device}`, new Response(await answer.blob(), { headers: told }));
 }
 
+export async function forgetCopy(device) {
+  await (await caches.open(COPIES)).delete(`/kept/${device}`);
+}
+
 // Return the cached backups, newest first. Each has its time, device key and label, and an `open`
 // function that builds the file to save.
 export async function keptCopies() {

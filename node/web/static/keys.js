@@ -25,7 +25,7 @@ async function hash(kind, ...parts) {
 }
 
 let list = null;
-async function englishWords() {
+export async function englishWords() {
   list ??= fetch(new URL("vendor/bip39-english.txt", import.meta.url)).then((answer) => answer.text());
   return (await list).trim().split("\n");
 }

@@ -77,3 +77,8 @@ function prepare() {
 
 prepare();
 document.addEventListener("htmx:after:swap", prepare);
+
+// A node on a rented server shows UTC until its owner chooses a time zone.
+if (new Date().getTimezoneOffset() && document.getElementById("utc-notice")) {
+  document.querySelector("main").prepend(document.getElementById("utc-notice").content);
+}

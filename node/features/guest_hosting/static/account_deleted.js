@@ -1,11 +1,10 @@
 // Deletes this browser's copies of a deleted account. Other guests who share the browser keep theirs.
-import { areWordsKept, forgetWords } from "./kept.js";
+import { areWordsKept, forgetCopy, forgetWords } from "./kept.js";
 
 const devices = document.querySelector("[data-deleted]").dataset.deleted.split(" ").filter(Boolean);
 history.replaceState(null, "", "/"); // A reload must not submit the form again.
-const backups = await caches.open("passby-copies");
 for (const device of devices) {
-  await backups.delete(`/kept/${device}`);
+  await forgetCopy(device);
   // The check also finds a phrase that an earlier version stored elsewhere.
   if (await areWordsKept(device)) await forgetWords(device);
 }

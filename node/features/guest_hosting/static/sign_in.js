@@ -1,7 +1,7 @@
 // The sign-in page. Each way to sign in obtains a single-use link, which sets the session cookie.
 import { localUrl, pause, postForm, postJson, Refusal } from "./host_requests.js";
 import { borrowWords, keptWords } from "./kept.js";
-import { rootOf } from "./keys.js";
+import { englishWords, rootOf } from "./keys.js";
 import { hasPasskeys, usePasskey } from "./passkeys.js";
 import { provePhrase } from "./phrase_sign_in.js";
 
@@ -69,13 +69,21 @@ onSubmit("by-passkey", async (form) => {
   await leave();
 });
 
+async function phraseProblem(words, messages) {
+  const known = await englishWords();
+  const misspelt = words.filter((word) => !known.includes(word));
+  if (misspelt.length) return `${messages.misspelt} ${misspelt.join(", ")}`;
+  return words.length === 24 ? messages.invalid : `${messages.count} ${words.length}`;
+}
+
 onSubmit("by-phrase", async (form) => {
-  const root = await rootOf(find("phrase").value);
-  if (!root) throw new Refusal(form.dataset.invalid);
+  const words = find("phrase").value.toLowerCase().match(/[a-z]+/g) ?? [];
+  const root = await rootOf(words.join(" "));
+  if (!root) throw new Refusal(await phraseProblem(words, form.dataset));
   const result = await provePhrase(root);
   await openSession(result);
   // The guest may only have pasted it, for example from the page at the host's former address.
-  if (!result.is_phrase_saved) await borrowWords(result.device, find("phrase").value.toLowerCase().match(/[a-z]+/g)).catch(() => {});
+  if (!result.is_phrase_saved) await borrowWords(result.device, words).catch(() => {});
   await leave();
 });
 

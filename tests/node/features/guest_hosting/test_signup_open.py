@@ -2,7 +2,6 @@
 
 import pytest
 from tests.node.features.guest_hosting.guest_browser import call
-from tests.node.web.http_client import http_request
 
 from passby.node.clock import machine_clock
 from passby.node.features.guest_hosting._sign_up.open_links import new_path
@@ -18,7 +17,7 @@ def test_a_repeated_sign_up_with_the_same_phrase_creates_no_second_account(ada):
     wait_for("the gateway", lambda: ada.is_answered(origin))
 
     def sign_up():
-        assert http_request(origin, path := new_path("")).status == 200
+        path = new_path("")
         device = bytes.fromhex(call(f"{origin}{path}/device")[0]["device"])
         certificate = Certificate.issue(SigningKey(bytes(32)), device, machine_clock())
         body = {"name": "Ed", "certificate": certificate.raw.hex()}

@@ -159,6 +159,9 @@ async def test_a_deletion_erases_the_guest_on_both_nodes_although_one_was_offlin
         assert [path.suffix for path in host.home.path.rglob(f"{ina.device.hex()}*")] == [".erased"]
         await host.node.part(MailboxServer).room.put(ina.device, bytes(200), tom.peer, None)
         assert host.mail_for(ina) == []
+    (thread,) = tom.service.threads.all()["threads"]
+    with pytest.raises(RefusedError, match="has been closed"):
+        await tom.service.threads.say(thread["id"], "Hello?")
     assert elm.node.web_of_trust.vouched_for() == [tom.device]
     assert not recovery.hosted_elsewhere(oak.home, ina.root.public)
 

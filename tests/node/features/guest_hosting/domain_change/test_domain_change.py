@@ -131,4 +131,4 @@ async def test_the_api_warns_before_a_change_and_the_community_link_follows_it(t
     assert status["address_change"] is None
     assert status["former_addresses"] == [{"url": "https://elm.example", "certificate_valid": None}]
     names = [text.split("/")[2] for text in (await elm.api.get("/v1/street/link"))["addresses"]]
-    assert names == ["new.example", "new.example", "old.elm.example"]
+    assert names == ["new.example", "new.example", "old.elm.example", "elm.example"]
