@@ -159,7 +159,7 @@ def assert_revocation_wipes(page: Page, revoke: Callable[[str], Any]) -> None:
     expect(page.get_by_text(WAITING)).to_be_visible()
     revoke(session_of(page))
     expect(page.get_by_role("heading", name="You've been signed out")).to_be_visible()
-    assert page.locator("body *").count() == 4
+    assert page.locator("body :not(a[href='/sign-in'])").count() == 4
     assert page.title() == "You've been signed out · passby"
     wait_for("the cache to go", lambda: not page.evaluate("caches.has('passby-saved')"))
     assert page.evaluate("localStorage.length") == 0

@@ -234,7 +234,7 @@ def test_guessed_links_do_not_lock_out_the_holder_of_a_valid_one(
     assert move_in(link, "Zoe").get("/").status in {200, 503}
     again = http_request(other.origin, back)
     assert again.status == 401
-    assert "Ask the person who sent it for a new one." in again.page
+    assert "has expired or has already been used" in again.page
     assert "passby node open" not in again.page
 
 
