@@ -24,6 +24,7 @@ _LONGEST = (
     *("mixed_versions/", "guest_hosting/"),
     *("data_formats/", "test_daemon.py", "browser_accessibility.py", "browser_guests.py"),
     *("browser_trading_mobile.py", "browser_trade.py", "browser_founding_story.py"),
+    "browser_accounts.py",
 )
 
 

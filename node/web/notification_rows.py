@@ -22,8 +22,9 @@ def pending_notifications(visit: RequestContext) -> list[Notice]:
         notice
         for notice in visit.node.notifications.with_links()
         if visit.now_ms - notice.at_ms < _SHOWN_FOR_MS
-        and (notice.kind != "account" or notice.id in _later_sign_ins(visit))
+        and notice.id != notice_id("sign-in", visit.holder.id)
     ]
+    recent.sort(key=lambda notice: notice.kind == "account")  # they must not crowd out trades
     since_ms = min((notice.at_ms for notice in recent if notice.lot), default=0)
     return [
         notice
@@ -31,12 +32,6 @@ def pending_notifications(visit: RequestContext) -> list[Notice]:
         if notice.trade
         or not (notice.lot and _is_requested(visit, bytes.fromhex(notice.lot), since_ms))
     ]
-
-
-def _later_sign_ins(visit: RequestContext) -> set[str]:
-    """Return the notification IDs of the sessions that began after this one and still exist."""
-    later = (other for other in visit.node.passes.all() if other.given_ms > visit.holder.given_ms)
-    return {notice_id("sign-in", session.id) for session in later}
 
 
 def _is_requested(visit: RequestContext, listing: bytes, since_ms: int) -> bool:

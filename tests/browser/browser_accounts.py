@@ -164,7 +164,6 @@ def test_each_way_to_sign_in_opens_the_account_unchanged(host, phone):
 
     phone.open("/")
     expect(page.get_by_text(PHRASE_REMINDER)).to_have_count(0)
-    expect(page.get_by_text("New sign-in")).to_have_count(0)
     host.post(f"/v1/trades/{trade}/handover", {"code": before[-1]})
     wait_for("the receipt", lambda: dana.post(f"/v1/trades/{trade}/receive"))
     expect(page.get_by_text(PHRASE_REMINDER)).to_be_visible()
@@ -183,6 +182,7 @@ def test_a_guest_without_prf_gets_back_in_and_is_reminded_at_the_second_visit(ho
     phone.page.get_by_role("link", name="Sign in").click()
     by_passkey(phone)
     phone.expect_signed_in("Luis")
+    expect(phone.page.get_by_text("New sign-in")).to_have_count(0)
     assert stored_phrase(phone.page) is None
 
 
@@ -353,8 +353,11 @@ def test_signing_out_of_a_friends_computer_can_leave_nothing_behind(phone):
     device, words = page.locator("body").get_attribute("data-device"), stored_phrase(page)
     wait_for("the backup", lambda: page.evaluate(IS_KEPT))
     phone.open("/sign-out")
-    expect(page.locator("[data-keys-loading]")).to_have_count(0)
-    page.get_by_label("This isn't my device.").check()
+    box = page.get_by_label("This isn't my device.")
+    box.click()  # Playwright dismisses the warning about the unsaved phrase
+    expect(box).not_to_be_checked()
+    page.once("dialog", lambda warning: warning.accept())
+    box.check()
     phone.tap("Sign out")
     by_phrase(phone, ["gorila", *words[1:]])
     expect(page.get_by_text("Check the spelling of: gorila")).to_be_visible()

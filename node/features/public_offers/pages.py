@@ -49,7 +49,9 @@ def ways_to_ask(templates: Environment, invite: str, come: str | None) -> str:
         invite: an invite link for connecting another node to this one.
         come: the guest sign-up URL, or None if sign-up is not open.
     """
-    return templates.get_template("shared_ask.html").render(invite=invite, come=come, host=None)
+    return templates.get_template("shared_ask.html").render(
+        listing="", invite=invite, come=come, host=None
+    )
 
 
 class SharedPages:

@@ -24,14 +24,15 @@ navigator.serviceWorker?.register("/worker.js");
 
 // Restore a listing or request that the guest left in order to set up a way to sign in.
 const UNSENT = "passby-unsent-form";
-function restoreUnsent({ action, values, notice }) {
+function restoreUnsent({ action, position, values, notice }) {
   sessionStorage.removeItem(UNSENT);
-  const form = document.querySelector(`form[method=post][action="${CSS.escape(action)}"]`);
+  const form = document.querySelectorAll(`form[action="${CSS.escape(action)}"]`)[position];
   if (!form) return;
   const entered = new URLSearchParams(values);
   for (const field of values.length ? form.querySelectorAll(":is(input, select, textarea)[name]:not([type=hidden], [type=file])") : []) {
     if (field.matches("[type=radio], [type=checkbox]")) field.checked = entered.getAll(field.name).includes(field.value);
     else field.value = entered.get(field.name) ?? field.value;
+    if (field.value !== field.defaultValue) field.closest("details")?.setAttribute("open", "");
     field.dispatchEvent(new Event("input", { bubbles: true }));
   }
   form.closest("details")?.setAttribute("open", "");
@@ -55,9 +56,14 @@ remind();
 // The phrase signs in, so a sign-in must not leave it behind on someone else's computer.
 const signOut = document.querySelector("form[action='/sign-out']");
 if (signOut) signOut.querySelector("[data-phrase-stays]").hidden = !isUnwritten || isBorrowed;
+const notMyDevice = document.getElementById("not-my-device");
+notMyDevice?.addEventListener("change", () => {
+  if (isUnwritten && !isBorrowed) notMyDevice.checked &&= confirm(notMyDevice.dataset.warning);
+});
+notMyDevice?.removeAttribute("disabled");
 signOut?.addEventListener("submit", async (event) => {
   event.preventDefault();
-  const leavesNothing = document.getElementById("not-my-device").checked;
+  const leavesNothing = notMyDevice.checked;
   try {
     if (leavesNothing || isBorrowed) await forgetWords(device);
     if (leavesNothing) await forgetCopy(device);

@@ -51,7 +51,8 @@ let passkey = null;
 const attemptedDevices = new Set();
 // After a reload in the queue, the same user handle makes the new passkey replace the unused one.
 const QUEUED = "passby-queued-handle";
-const handle = sessionStorage.getItem(QUEUED) ?? crypto.randomUUID();
+const isReload = performance.getEntriesByType("navigation")[0]?.type === "reload";
+const handle = (isReload && sessionStorage.getItem(QUEUED)) || crypto.randomUUID();
 
 // Return the device key of the new account.
 async function createAccount(root, fields) {
@@ -204,7 +205,7 @@ now.disabled = !hasPasskeys;
 find("no-passkeys").hidden = hasPasskeys;
 if (!hasPasskeys || !await PublicKeyCredential.isUserVerifyingPlatformAuthenticatorAvailable().catch(() => false)) later.checked = true;
 
-const copies = await keptCopies();
+const copies = await keptCopies().catch(() => []);
 find("kept").hidden = !copies.length;
 find("kept").replaceChildren(...copies.map((copy, at) => chip("kept", at, copy.label)));
 find("begin").hidden = find("again").hidden = false;

@@ -28,6 +28,7 @@
       link.addEventListener("click", () => sessionStorage.setItem("passby-unsent-form", JSON.stringify({
         page: location.pathname,
         action: form.getAttribute("action"),
+        position: [...document.querySelectorAll(`form[action="${CSS.escape(form.getAttribute("action"))}"]`)].indexOf(form),
         values: form.hasAttribute("data-draft") ? [] : [...new FormData(form)].filter(([, value]) => typeof value === "string"),
         notice: dialog.dataset.unsent,
       })));

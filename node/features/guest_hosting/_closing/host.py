@@ -109,7 +109,8 @@ class Closings:
                 if until_s <= trio.current_time() and order.by_guest and self._is_hosting:
                     hiding = replace(order, erase=False)  # hide the listings here meanwhile
                     await trio.to_thread.run_sync(directories.record_closed, guests, folder, hiding)
-                    until_s = self._since_s[folder] + _DELETION_WITHIN_S
+                    waited_s = abs(self._node.clock() - order.at_ms) / 1000
+                    until_s = trio.current_time() + _DELETION_WITHIN_S - waited_s
                 if trio.current_time() < until_s:
                     _start_order.mark_waiting(guests, folder.name)
                     return until_s

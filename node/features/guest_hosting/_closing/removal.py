@@ -56,7 +56,8 @@ def remove(
     if not is_running:
         is_open = is_current or order.is_postponed
         order = replace(order, is_postponed=is_open and operator.config().guests != "off")
-    order = replace(order, erase=erase or order.erase)
+    # Taking over a guest's own deletion ends its long wait for a node that does not start.
+    order = replace(order, erase=erase or order.erase, by_guest=False)
     if order.erase and order.is_postponed and not is_running:
         raise RefusedError(
             _("Your node must be running to erase {name}’s account.", name=name),

@@ -58,11 +58,13 @@ class FormerSites:
 
     async def _show_page(self, scope: Scope, receive: Receive, send: Send) -> None:
         path = quote(scope["path"], errors="replace") if scope["method"] == "GET" else "/"
-        template = make_environment().get_template("former_address.html")
+        templates = make_environment()
         # Until it has a certificate, the new name may be mistyped, and so a stranger's.
         is_ready = self._certificate is None or self._certificate.exists()
         with use_catalogue(catalogue(language_in(Headers(scope=scope)))):
-            page = template.render(address=self._current, path=path, is_ready=is_ready)
+            page = templates.get_template("former_address.html").render(
+                address=self._current, path=path, is_ready=is_ready
+            )
         # The guest's service worker replaces a 502 to 504 with its offline page, and open pages
         # delete their drafts on a 401. A 410 also leaves that worker installed, so that it can
         # still show the phrase once the name is gone.

@@ -41,7 +41,7 @@ class SignInPages:
         is_open: bool,
     ) -> None:
         self._guests, self._approvals, self._client_of = guests, approvals, client_of
-        self._is_open = is_open
+        self._is_open, self._templates = is_open, make_environment()
         self._guesses = Buckets[str](_CODES_PER_MINUTE / 60, _CODES_PER_MINUTE, GUESTS_CEILING)
 
     def sign_in(self, status: int, heading: str, text: str = "", *, device: str = "") -> Response:
@@ -50,7 +50,7 @@ class SignInPages:
             has_email = smtp.is_configured(Home(self._guests.operator))
         except LocalError:  # a mistake in the operator's settings must not close the other ways
             has_email = False
-        return _page(
+        return self._page(
             "guest_sign_in",
             status,
             heading=heading,
@@ -73,27 +73,35 @@ class SignInPages:
     async def approve(self, request: Request, guest: str) -> Response:
         """Ask for the code, then name its browser and ask for the approval."""
         if request.method != "POST":
-            return _page("guest_approve", 200, step="code", typed="")
+            return self._approval_page("code")
         if not self._guesses.take(guest, time.monotonic()):
             raise RateLimitError(_("Too many requests. Try again in a minute."))
         form = (await read_form(request)).fields
         approval = self._approvals.with_code(form.get("code", ""), time.monotonic())
         account = accounts.named(self._guests, guest)
         if approval is None or account is None:
-            return _page("guest_approve", 422, step="wrong", typed=form.get("code", ""))
+            return self._approval_page("wrong", form.get("code", ""))
         if "approve" in form:
             approval.grant(account)
-            return _page("guest_approve", 200, step="done")
-        return _page(
-            "guest_approve",
-            200,
-            step="confirm",
-            typed=approval.code,
-            browser=approval.browser,
-            is_elsewhere=approval.client != self._client_of(request.scope),
+            return self._approval_page("done")
+        is_elsewhere = approval.client != self._client_of(request.scope)
+        return self._approval_page(
+            "confirm", approval.code, approval.browser, is_elsewhere=is_elsewhere
         )
 
+    def _approval_page(
+        self, step: str, typed: str = "", browser: str = "", *, is_elsewhere: bool = False
+    ) -> Response:
+        status = 422 if step == "wrong" else 200
+        return self._page(
+            "guest_approve",
+            status,
+            step=step,
+            typed=typed,
+            browser=browser,
+            is_elsewhere=is_elsewhere,
+        )
 
-def _page(template: str, status: int, **values: object) -> Response:
-    text = make_environment().get_template(f"{template}.html").render(**values)
-    return HTMLResponse(text, status, {"Cache-Control": "no-store"})
+    def _page(self, template: str, status: int, **values: object) -> Response:
+        text = self._templates.get_template(f"{template}.html").render(**values)
+        return HTMLResponse(text, status, {"Cache-Control": "no-store"})
