@@ -21,6 +21,7 @@ from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
+from zoneinfo import available_timezones
 
 import click
 from tests.node.web import every_state
@@ -213,8 +214,11 @@ class _Reader(Crawler):
         return (self._sends or not is_enough) and super()._is_new(address, found_on)
 
     def _read(self, page: Page, where: str) -> None:
+        names = self._own
+        if page.address == "/node/time-zone":  # cities are spelt as in the setting's IANA names
+            names |= set(_WORD.findall(" ".join(available_timezones())))
         if not page.address.endswith("words"):  # pickup codes and the recovery phrase
-            self.english += untranslated_lines(where[:30], "\n".join(page.said), self._own)
+            self.english += untranslated_lines(where[:30], "\n".join(page.said), names)
 
     def _try(self, form: Form, waiting: deque[str]) -> None:
         if self._sends and not form.action.startswith("/node"):
